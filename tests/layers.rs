@@ -210,14 +210,14 @@ fn operator_folders_import_only_earlier_ones() {
 
 #[test]
 fn files_of_diff_import_only_earlier_ones() {
-    let rules = "pair text clusters policies states table values filter plan sql buckets pairing";
+    let rules = "pair text states table values filter plan sql buckets pairing";
     assert_order("src/diff/rules", "crate::diff::rules::", &Vec::from_iter(rules.split(' ')));
 }
 
 #[test]
 fn files_of_import_import_only_earlier_ones() {
     let order =
-        "rules end policies expiry settings quiet turn report destination source progress table survey";
+        "rules endpoint policies expiry settings quiet lock report destination source progress table survey";
     let own = "Result each Import";
     assert_order("src/import", "crate::import::", &Vec::from_iter(own.split(' ').chain(order.split(' '))));
 }
@@ -235,7 +235,7 @@ fn clickhouse_folders_import_only_earlier_ones() {
         "conversion",
         "sql",
         "rows",
-        "facade",
+        "control_table",
         "transport",
         "stack",
         "ddl",

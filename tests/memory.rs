@@ -6,7 +6,7 @@
 #[path = "clickhouse/support.rs"]
 mod clickhouse_support;
 
-use publication_operator::clickhouse::{Connection, Endpoint, MemberCatalog};
+use publication_operator::clickhouse::{Connection, Endpoint, ReplicaCatalog};
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::observation::rebuild::SnapshotRequest;
 use publication_protocol::sql::parse::TableName;
@@ -32,7 +32,7 @@ async fn the_snapshots_of_a_pause_on_18_servers_fit_into_memory() {
     let mut spec = clickhouse_support::spec(&urls[0]);
     spec.endpoints = urls.iter().map(|url| Endpoint::parse(url).unwrap()).collect();
     (spec.timeouts.connect, spec.timeouts.read) = (Duration::from_secs(600), Duration::from_secs(600));
-    let catalog = MemberCatalog::new(Arc::new(Connection::new(spec).unwrap()));
+    let catalog = ReplicaCatalog::new(Arc::new(Connection::new(spec).unwrap()));
     let ask = SnapshotRequest {
         target: TableName { database: "shop".into(), table: TABLES[0].into() },
         others: Vec::new(),

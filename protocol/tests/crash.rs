@@ -62,7 +62,7 @@ fn run_on(world: World, faults: &[(u32, Fault)], slow: bool) -> (World, Report) 
         until_quiet_with(&world, &intent, |world| {
             turn += 1;
             let mut inner = world.lock();
-            // One member every other pass, so that every mixed state is seen.
+            // One replica every other pass, so that every mixed state is seen.
             let open = inner.queue.iter().position(|entry| entry.codes.len() < entry.hosts.len());
             if let Some(at) = open.filter(|_| turn % 2 == 0) {
                 let entry = &inner.queue[at];
@@ -131,13 +131,13 @@ fn a_crash_between_the_dispatching_cas_and_the_send_leaves_outcome_unknown() {
     assert_eq!((world.publications(), world.phase()), (0, Some(Phase::Dispatching)));
     let waited = world.lock().now.boot_ms - started;
     assert!(waited > intent().deadlines.visibility_wait_ms(), "D-5: only after the wait ({waited})");
-    // The slot fences: another operation gets nothing.
+    // The record fences: another operation gets nothing.
     let other = crate::support::build::intent_of("uid-2", crate::support::build::names());
     let refused = crate::support::run::one(&world, &other, Default::default()).expect("no crash");
     assert_eq!(refused.findings[0].code, ErrorCode::AuthorityConflict);
 }
 
-/// Members, target there, members run an entry one at a time.
+/// Replicas, target there, replicas run an entry one at a time.
 const SCENARIOS: [(&str, u32, bool, bool); 6] = [
     ("existing target", 2, true, false),
     ("absent target", 2, false, false),
@@ -159,21 +159,21 @@ const POINTS: [Fault; 6] = [
 
 /// Port calls until quiet, with room for what faults add.
 fn calls_of(scenario: (&str, u32, bool, bool)) -> u32 {
-    let (_, members, existing, slow) = scenario;
-    let (world, _) = run_on(World::new(members, existing), &[], slow);
+    let (_, replicas, existing, slow) = scenario;
+    let (world, _) = run_on(World::new(replicas, existing), &[], slow);
     world.lock().calls + 12
 }
 
-/// Name, members, existing target, slow members.
+/// Name, replicas, existing target, slow replicas.
 type Scenario = (&'static str, u32, bool, bool);
 
 /// Runs plans on every core; each must keep the invariants and end as [`judge_end`] allows.
 fn all_hold(plans: &[(Scenario, Vec<(u32, Fault)>)]) -> u64 {
     let failed = on_every_core(plans.len() as u64, |at| {
-        let ((name, members, existing, slow), plan) = &plans[at as usize];
+        let ((name, replicas, existing, slow), plan) = &plans[at as usize];
         let case = format!("{name} {plan:?}");
         let ran = catch_unwind(AssertUnwindSafe(|| {
-            let (world, report) = run_on(World::new(*members, *existing), plan, *slow);
+            let (world, report) = run_on(World::new(*replicas, *existing), plan, *slow);
             judge_end(&world, &report, &case);
         }));
         ran.err().map(|_| case)
@@ -220,7 +220,7 @@ fn every_crash_point_and_every_pair() {
     }
 }
 
-/// The future is dropped at each await: before a call, between its effect and its answer, between two members.
+/// The future is dropped at each await: before a call, between its effect and its answer, between two replicas.
 fn awaits_hold() -> u64 {
     let mut runs = 0;
     for existing in [true, false] {

@@ -15,15 +15,15 @@ impl ClusterPublicationStatus {
     }
 
     /// C-14: the status shows a witness and no release after it. The operation was dispatched, or may be about to be.
-    pub(crate) fn holds_slot(&self) -> bool {
+    pub(crate) fn holds_record(&self) -> bool {
         self.authority_version.is_some() && !self.is_in(Phase::Released)
     }
 }
 
 impl ClusterPublication {
     /// See [`ClusterPublicationStatus::holds_slot`].
-    pub(crate) fn holds_slot(&self) -> bool {
-        self.status.as_ref().is_some_and(ClusterPublicationStatus::holds_slot)
+    pub(crate) fn holds_record(&self) -> bool {
+        self.status.as_ref().is_some_and(ClusterPublicationStatus::holds_record)
     }
 
     /// The annotation which says that a prune has dropped the candidate. A set can have one for each table.
@@ -47,7 +47,7 @@ impl ClusterPublication {
         self.is_deleted() || (self.request_table().is_some() && self.labels().contains_key(WITHDRAWN_LABEL))
     }
 
-    /// The deadline ended the object, and a slot that it may have prepared is not known to be released.
+    /// The deadline ended the object, and a record that it may have prepared is not known to be released.
     pub(crate) fn is_release_pending(&self) -> bool {
         self.status.iter().flat_map(|status| &status.conditions).any(|c| {
             c.type_ == ConditionType::SlotAcquired.as_str() && c.reason == Word::ReleasePending.as_str()
@@ -64,14 +64,14 @@ impl ClusterPublication {
     pub(crate) fn has_invalid_candidate(&self) -> bool {
         let error = self.status.as_ref().and_then(|status| status.error.as_ref());
         let code = publication_protocol::types::code::ErrorCode::CandidateInvalid.as_str();
-        !self.is_finished() && !self.holds_slot() && error.is_some_and(|error| error.code == code)
+        !self.is_finished() && !self.holds_record() && error.is_some_and(|error| error.code == code)
     }
 
     /// C-14: the root under which the object has shown a version. None means that nothing was ever dispatched.
     pub(crate) fn witnessed_root(&self) -> Option<RootId> {
         let status = self.status.as_ref()?;
         status.authority_version?;
-        RootId::try_from(status.facade_root.clone()?).ok()
+        RootId::try_from(status.control_table_root.clone()?).ok()
     }
 
     /// The PublicationCluster that the object names.

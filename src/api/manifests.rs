@@ -49,7 +49,7 @@ pub fn crd_files() -> Result<Vec<ManifestFile>, ManifestError> {
 }
 
 /// All CRDs as one stream for `kubectl apply -f -`.
-pub fn crd_stream() -> Result<String, ManifestError> {
+pub(crate) fn crd_stream() -> Result<String, ManifestError> {
     Ok(crd_files()?.into_iter().map(|file| file.content).collect())
 }
 

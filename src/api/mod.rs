@@ -39,18 +39,18 @@ pub const GROUP: &str = "clickhouse.dpone.dev";
 /// The only served version.
 pub const VERSION: &str = "v1alpha1";
 
-/// Finalizer of a `ClusterPublication`: the object stays until its slot is released or resolved.
-pub const FINALIZER: &str = "clickhouse.dpone.dev/slot";
+/// Finalizer of a `ClusterPublication`: the object stays until its record is released or resolved.
+pub(crate) const FINALIZER: &str = "clickhouse.dpone.dev/slot";
 
 /// Finalizer of a `PublicationCluster`: the object stays while unresolved publications use it.
-pub const IN_USE_FINALIZER: &str = "clickhouse.dpone.dev/in-use";
+pub(crate) const IN_USE_FINALIZER: &str = "clickhouse.dpone.dev/in-use";
 
 /// Annotation on a `PublicationCluster`: the operation ids (comma-separated) whose objects may go although
 /// they are unresolved. The Keeper record stays in any case.
-pub const ORPHAN_ANNOTATION: &str = "clickhouse.dpone.dev/orphan";
+pub(crate) const ORPHAN_ANNOTATION: &str = "clickhouse.dpone.dev/orphan";
 
 /// Annotation on a `PublicationCluster`: the targets (`database.table`, comma-separated) that the drift watch leaves out.
-pub const IGNORE_DRIFT_ANNOTATION: &str = "clickhouse.dpone.dev/ignore-drift";
+pub(crate) const IGNORE_DRIFT_ANNOTATION: &str = "clickhouse.dpone.dev/ignore-drift";
 
 /// The names of the scratch tables of `certify` begin with this. The drift watch leaves them out.
 pub(crate) const CERTIFY_PREFIX: &str = "publication_certify_";
@@ -69,7 +69,7 @@ pub(crate) const IMPORTED_FROM_ANNOTATION: &str = "clickhouse.dpone.dev/imported
 
 /// Annotation on a `ClusterPublication`: a new value asks for a reconcile now, and for one retry of a failed DROP.
 /// `status.lastHandledRequestedAt` acknowledges it.
-pub const REQUESTED_AT_ANNOTATION: &str = "clickhouse.dpone.dev/requestedAt";
+pub(crate) const REQUESTED_AT_ANNOTATION: &str = "clickhouse.dpone.dev/requestedAt";
 
 /// Label on an object that was requested from SQL: the name of the request table.
 pub(crate) const REQUEST_TABLE_LABEL: &str = "clickhouse.dpone.dev/request-table";
@@ -94,9 +94,6 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
     .map(as_installed)
     .collect()
 }
-
-/// A condition of the cluster, only while a request table cannot be used. The released [`ConditionType`] can gain no variant.
-pub(crate) const REQUESTS_BLOCKED: &str = "RequestsBlocked";
 
 /// The condition that has one target's share of `RepairBlocked`. A type cannot have every character of a table's name.
 pub(crate) fn repair_blocked(database: &str, table: &str) -> String {

@@ -57,9 +57,9 @@ impl StatementResult {
 pub enum ConditionType {
     /// ClusterPublication: admission passed.
     Admitted,
-    /// ClusterPublication: the candidate is complete and healthy on every member.
+    /// ClusterPublication: the candidate is complete and healthy on every replica.
     CandidateConverged,
-    /// ClusterPublication: this operation holds the target's slot.
+    /// ClusterPublication: this operation holds the target's record.
     SlotAcquired,
     /// ClusterPublication: the publishing statement was sent.
     Dispatched,
@@ -75,7 +75,7 @@ pub enum ConditionType {
     Reconciling,
     /// ClusterPublication, only while true (kstatus).
     Stalled,
-    /// PublicationCluster: the KeeperMap facade exists and agrees on every member.
+    /// PublicationCluster: the control table exists and agrees on every replica.
     FacadeReady,
     /// PublicationCluster: nothing new is dispatched.
     Suspended,
@@ -85,7 +85,7 @@ pub enum ConditionType {
     Refused,
     /// ClusterPublication: deleted, but unresolved. PublicationCluster: deleted, but unresolved publications use it.
     DeletionBlocked,
-    /// PublicationCluster: its endpoints reach other members than unresolved publications are bound to.
+    /// PublicationCluster: its endpoints reach other replicas than unresolved publications are bound to.
     RepointingBlocked,
     /// PublicationCluster, only while true: a retained table is due and cannot be dropped or renamed.
     ExpiryBlocked,
@@ -95,6 +95,8 @@ pub enum ConditionType {
     Accepted,
     /// PublicationCluster, only while true: a repair whose ClusterPublication is gone cannot continue.
     RepairBlocked,
+    /// PublicationCluster, only while true: a request table cannot be used.
+    RequestsBlocked,
 }
 
 impl ConditionType {

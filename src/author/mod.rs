@@ -1,12 +1,24 @@
 //! What the commands share to reach ClickHouse under a person's own login. The operator never runs this code.
+//!
+//! `client` speaks HTTP, and a `session` sends statements with the `settings` that make them complete. A `site` is a session that
+//! has found its server's clusters, and a `cluster` asks each server of one.
 
 mod answer;
 mod client;
+mod cluster;
+mod policies;
 mod session;
+mod settings;
+mod site;
+mod topology;
 
 pub(crate) use answer::Exception;
 pub(crate) use client::{Body, Login, text};
+pub(crate) use cluster::{Cluster, SERVER, Server, on_each_replica};
+pub(crate) use policies::hiding;
 pub(crate) use session::Session;
+pub(crate) use settings::{FIRST, PLAIN_AGGREGATES};
+pub(crate) use site::{Reach, Site};
 
 /// The text of [`Error::Elsewhere`].
 pub(crate) const ELSEWHERE: &str =

@@ -2,6 +2,7 @@
 //! load balancer each may reach another server.
 
 use super::client::{Body, Client, Login, text};
+use super::settings::{AS_JSON, PLAIN_AGGREGATES, all_or_nothing};
 use super::{Answer, Error, Exception, Result};
 use crate::clickhouse::transport::settings::{CANARY, PLAIN_ANSWERS};
 use parking_lot::Mutex;
@@ -17,38 +18,6 @@ const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// A load that loses its connection sooner was not cut for being idle.
 const IDLE_MIN: Duration = Duration::from_secs(2);
 const HEARTBEAT_MIN: Duration = Duration::from_secs(1);
-
-/// Whatever the user's profile says, a statement does all of its work or fails.
-const ALL_OR_NOTHING: &[(&str, &str)] = &[
-    ("wait_end_of_query", "1"),
-    ("http_write_exception_in_output_format", "0"),
-    ("limit", "0"),
-    ("offset", "0"),
-    ("skip_unavailable_shards", "0"),
-    ("use_query_cache", "0"),
-    ("timeout_overflow_mode", "throw"),
-    ("timeout_overflow_mode_leaf", "throw"),
-    ("read_overflow_mode", "throw"),
-    ("read_overflow_mode_leaf", "throw"),
-    ("result_overflow_mode", "throw"),
-    ("group_by_overflow_mode", "throw"),
-    ("sort_overflow_mode", "throw"),
-    ("set_overflow_mode", "throw"),
-    ("join_overflow_mode", "throw"),
-    ("distinct_overflow_mode", "throw"),
-    ("transfer_overflow_mode", "throw"),
-    ("distributed_ddl_output_mode", "throw"),
-    ("distributed_ddl_task_timeout", "60"),
-];
-const AS_JSON: &[(&str, &str)] = &[
-    ("default_format", "JSONEachRow"),
-    ("output_format_json_quote_64bit_integers", "0"),
-    ("output_format_json_array_of_rows", "0"),
-    ("extremes", "0"),
-];
-/// For our own reads. The author's query keeps what the profile says.
-const PLAIN_AGGREGATES: &[(&str, &str)] =
-    &[("aggregate_functions_null_for_empty", "0"), ("empty_result_for_aggregation_by_empty_set", "0")];
 
 #[derive(Clone)]
 pub(crate) struct Session {
@@ -286,8 +255,8 @@ impl Session {
     }
 
     async fn post(&self, sql: Body, settings: &[(&str, &str)]) -> Answer<Lines> {
-        let defaults = ALL_OR_NOTHING.iter().filter(|(name, _)| settings.iter().all(|(own, _)| own != name));
-        let settings = Vec::from_iter(defaults.chain(settings).copied());
+        let defaults = all_or_nothing().filter(|(name, _)| settings.iter().all(|(own, _)| own != name));
+        let settings = Vec::from_iter(defaults.chain(settings.iter().copied()));
         let mut body = Vec::new();
         let keep = |bytes: &[u8]| {
             body.extend_from_slice(bytes);

@@ -2,18 +2,16 @@
 
 use super::rules::rows::{MARK, Row, Server};
 use crate::api::CERTIFY_PREFIX;
-use crate::loader::{Error, Session, Target};
+use crate::author::{Error, FIRST, Result, Session, on_each_replica};
+use crate::loader::Target;
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 
-type Result<T> = std::result::Result<T, Error>;
-
-/// These stand in the SQL, because a server does not pass on a setting of the URL that has its default value.
-const READ: &str = "aggregate_functions_null_for_empty = 0, empty_result_for_aggregation_by_empty_set = 0, \
-                    prefer_column_name_to_alias = 0, use_query_cache = 0, select_sequential_consistency = 0, \
-                    force_primary_key = 0, force_index_by_date = 0";
+/// These are the settings of a read, beside [`FIRST`].
+const READ: &str = "select_sequential_consistency = 0, force_primary_key = 0, force_index_by_date = 0";
 /// When an INSERT returns, its rows are stored.
 const WRITE: &str = "distributed_foreground_insert = 1, async_insert = 0, insert_deduplicate = 0";
 
@@ -128,7 +126,7 @@ impl Servers {
         let mut all = BTreeMap::new();
         for (_, tables) in self.ask_tables::<(String, String, u64)>(&value, &condition).await? {
             for (name, engine, mark) in tables {
-                let found = Found { is_dictionary: engine == "Dictionary", is_ours: true };
+                let found = Found { is_dictionary: engine.is_dictionary(), is_ours: true };
                 all.entry(name).or_insert(found).is_ours &= mark > 0;
             }
         }
@@ -180,11 +178,10 @@ impl Servers {
 
     /// A server gives one row even if it has nothing to say, so one that was skipped shows.
     async fn answers<T: DeserializeOwned>(&self, value: &str, source: &str) -> Result<Vec<Answer<T>>> {
-        let sql = format!(
-            "SELECT * FROM clusterAllReplicas({}, view(SELECT toString(serverUUID()) AS server, groupArray({value}) AS rows \
-             FROM {source} SETTINGS {READ})) SETTINGS {READ}",
-            literal(&self.cluster)
+        let own = format!(
+            "SELECT toString(serverUUID()) AS server, groupArray({value}) AS rows FROM {source} SETTINGS {FIRST}, {READ}"
         );
+        let sql = format!("{} SETTINGS {FIRST}, {READ}", on_each_replica(&self.cluster, &own));
         let read = self.session.rows(&sql, &[("output_format_json_named_tuples_as_objects", "0")]).await;
         read.map_err(|error| error.within(&format!("cannot read {source}")))
     }

@@ -20,7 +20,7 @@ const AGENT: &str = concat!("publication-operator/", env!("CARGO_PKG_VERSION"));
 /// Part of every command that asks Kubernetes.
 #[derive(Debug, Clone, Default, Args)]
 #[group(skip)]
-pub struct Access {
+pub(crate) struct Access {
     /// Path of the kubeconfig. Defaults to $KUBECONFIG or ~/.kube/config.
     #[arg(long, global = true, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = HEADING)]
     kubeconfig: Option<OsString>,

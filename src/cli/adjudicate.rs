@@ -26,7 +26,7 @@ use std::process::ExitCode;
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 #[command(mut_args = At::optional)]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     at: At,
     #[command(flatten)]
@@ -81,9 +81,9 @@ impl Word {
 
 /// What is decided on, as it was shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Basis {
+pub(crate) struct Basis {
     /// Database, target and operation; none = the cluster alone.
-    pub slot: Option<(String, String, String)>,
+    pub stored: Option<(String, String, String)>,
     pub evidence: String,
     pub inventory: Option<String>,
 }
@@ -92,10 +92,11 @@ pub struct Basis {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Answer {
-    /// The slot as it was looked at.
+    /// The record as it was looked at.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub slot: Option<Report>,
-    /// The facade's binding, where no slot is named.
+    #[serde(rename = "slot")]
+    pub stored: Option<Report>,
+    /// The control table's binding, where no record is named.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<BindingView>,
     /// What the decision does.
@@ -108,7 +109,7 @@ pub struct Answer {
     pub spec: PublicationVerdictSpec,
 }
 
-/// The facade's binding row, beside the members of now.
+/// The control table's binding row, beside the replicas of now.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BindingView {
@@ -118,8 +119,9 @@ pub struct BindingView {
     pub version: u64,
     /// Its payload.
     pub bound: String,
-    /// Servers of now, by member.
-    pub members: BTreeMap<String, String>,
+    /// Servers of now, by replica.
+    #[serde(rename = "members")]
+    pub replicas: BTreeMap<String, String>,
 }
 
 /// Whether a person has decided.
@@ -200,17 +202,17 @@ async fn adjudicate(args: &Args, names: Option<&(String, String)>) -> Result<Opt
 
 /// The evidence, for people.
 pub fn shown(answer: &Answer) -> String {
-    let slot = answer.slot.as_ref().map(screen::table);
+    let stored = answer.stored.as_ref().map(screen::table);
     let binding = answer.binding.as_ref().map(|binding| {
         let mut shown =
             format!("{}: binding row of the control table, version {}\n", binding.cluster, binding.version);
         shown.push_str(&format!("  bound    {}\n", binding.bound));
-        for (member, server) in &binding.members {
-            shown.push_str(&format!("  replica  {member} {server}\n"));
+        for (replica, server) in &binding.replicas {
+            shown.push_str(&format!("  replica  {replica} {server}\n"));
         }
         shown
     });
-    slot.or(binding).unwrap_or_default()
+    stored.or(binding).unwrap_or_default()
 }
 
 async fn look(
@@ -218,12 +220,12 @@ async fn look(
     cluster: &Cluster,
     names: Option<&(String, String)>,
 ) -> Result<(Basis, Answer), Failure> {
-    let answer = |basis: Basis, slot: Option<Report>, binding| {
+    let answer = |basis: Basis, stored: Option<Report>, binding| {
         let namespace = cluster.namespace();
         let spec = spec(args, cluster, &basis)?;
-        let phase = slot.as_ref().and_then(|report| Some(report.slot.as_ref()?.phase.as_str()));
+        let phase = stored.as_ref().and_then(|report| Some(report.stored.as_ref()?.phase.as_str()));
         let consequence = consequence(args.decision, phase);
-        Ok((basis, Answer { slot, binding, consequence, namespace, verdict: None, spec }))
+        Ok((basis, Answer { stored, binding, consequence, namespace, verdict: None, spec }))
     };
     let Some((database, target)) = names else {
         if args.decision != Word::Rebound {
@@ -233,11 +235,11 @@ async fn look(
         let inventory = agreed(&seen.inventory)?;
         let binding = Some(binding_view(&cluster.name(), &seen.binding, inventory));
         let inventory = Some(inventory.digest().to_string());
-        return answer(Basis { slot: None, evidence: seen.digest().to_string(), inventory }, None, binding);
+        return answer(Basis { stored: None, evidence: seen.digest().to_string(), inventory }, None, binding);
     };
     let found = find(cluster, database, target).await?;
     let report = report::of(cluster.name(), database, target, &found);
-    let Found::Slot(seen) = found else {
+    let Found::StoredRecord(seen) = found else {
         let shown = screen::table(&report);
         return Err(
             format!("there is nothing to decide, because this table has no Keeper record.\n{shown}").into()
@@ -247,9 +249,9 @@ async fn look(
         Word::Rebound => Some(agreed(&seen.inventory)?.digest().to_string()),
         _ => None,
     };
-    let operation = seen.slot.record.operation.to_string();
-    let slot = Some((database.clone(), target.clone(), operation));
-    answer(Basis { slot, evidence: seen.digest().to_string(), inventory }, Some(report), None)
+    let operation = seen.stored.record.operation.to_string();
+    let stored = Some((database.clone(), target.clone(), operation));
+    answer(Basis { stored, evidence: seen.digest().to_string(), inventory }, Some(report), None)
 }
 
 fn agreed(inventory: &Result<Inventory, Finding>) -> Result<&Inventory, Failure> {
@@ -260,7 +262,7 @@ fn spec(args: &Args, cluster: &Cluster, basis: &Basis) -> Result<PublicationVerd
     if args.decision != Word::NameCleared && args.name.is_some() {
         return Err("--name can only be used with --decision NameCleared".into());
     }
-    let part = |at: fn(&(String, String, String)) -> &String| basis.slot.as_ref().map(|s| at(s).clone());
+    let part = |at: fn(&(String, String, String)) -> &String| basis.stored.as_ref().map(|s| at(s).clone());
     Ok(PublicationVerdictSpec {
         cluster_ref: LocalClusterRef { name: cluster.object.name_any() },
         database: part(|s| &s.0),
@@ -274,19 +276,21 @@ fn spec(args: &Args, cluster: &Cluster, basis: &Basis) -> Result<PublicationVerd
     })
 }
 
-/// Rebound without a slot.
+/// Rebound without a record.
 pub fn binding_view(cluster: &str, binding: &VersionedRow, inventory: &Inventory) -> BindingView {
-    let members =
-        inventory.members.iter().map(|member| (inventory.name_of(member), member.server_uuid.to_string()));
+    let replicas = inventory
+        .replicas
+        .iter()
+        .map(|replica| (inventory.name_of(replica), replica.server_uuid.to_string()));
     BindingView {
         cluster: cluster.to_owned(),
         version: binding.version,
         bound: binding.row.payload.clone(),
-        members: members.collect(),
+        replicas: replicas.collect(),
     }
 }
 
-/// What a decision does to a slot in this phase.
+/// What a decision does to a record in this phase.
 pub fn consequence(decision: Word, phase: Option<&str>) -> &'static str {
     match decision {
         Word::NotApplied if phase == Some(Phase::Prepared.as_str()) => {

@@ -47,7 +47,7 @@ pub fn wanted() -> bool {
 }
 
 /// Standard output is a terminal on which the cursor can be moved.
-pub fn draws() -> bool {
+pub(crate) fn draws() -> bool {
     std::io::stdout().is_terminal() && std::env::var_os("TERM").is_none_or(|kind| kind != "dumb")
 }
 

@@ -1,6 +1,6 @@
 //! `completion SHELL` prints a script for the shell; `kubectl_complete-publication` answers kubectl's own completion.
 
-pub use super::completion_args::Args;
+pub(crate) use super::completion_args::Args;
 
 use super::called::{self, Called};
 use super::exit::ended;

@@ -5,7 +5,7 @@ use clap_complete::Shell;
 
 /// Arguments of `completion`.
 #[derive(Debug, ClapArgs)]
-pub struct Args {
+pub(crate) struct Args {
     /// Shell to print the script for.
     #[arg(value_enum)]
     pub(super) shell: Shell,

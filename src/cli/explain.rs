@@ -13,7 +13,7 @@ use std::process::ExitCode;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
-pub struct Args {
+pub(crate) struct Args {
     /// An error code (`status.error.code`), a cause (`status.cause`), a condition reason, or a rule such as B-7.
     /// Omit it to list all codes, causes and reasons.
     code: Option<String>,

@@ -1,11 +1,11 @@
 //! `publication-operator grants`: the statements that give the operator's user what admission checks, for the platform
-//! to run on every member. Reads the PublicationCluster and its Secret's user name; ClickHouse is not asked.
+//! to run on every replica. Reads the PublicationCluster and its Secret's user name; ClickHouse is not asked.
 
 pub use super::grant_statement::{Reason, Statement};
 
 use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
-use super::grant_statement::NO_PREFIXES;
+use super::grant_statement::{NO_PREFIXES, drop_repeated_engines, grant, on_each, on_engines, reason};
 use super::inspect::At;
 use super::output::{Format, put, render};
 use super::request_grants;
@@ -16,8 +16,7 @@ use crate::presentation::text::wrapped;
 use clap::Args as ClapArgs;
 use kube::{Api, Client};
 use publication_protocol::admission::preflight::rights::{DatabaseScope, Grantee, Right, statements};
-use publication_protocol::authority::control_table::FACADE_TABLE;
-use publication_protocol::placement;
+use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::rule::Rule;
@@ -25,11 +24,13 @@ use serde::Serialize;
 use std::process::ExitCode;
 
 const WIDTH: usize = 110;
+/// What precedes `MergeTree` in the engines that a rebuild supports.
+const FAMILIES: [&str; 6] = ["", "Replacing", "Summing", "Aggregating", "Collapsing", "VersionedCollapsing"];
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 #[command(mut_args = At::optional)]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     at: At,
     /// ClickHouse user to grant to. Defaults to the user in the cluster's Secret, which you must be allowed to read.
@@ -69,7 +70,7 @@ pub struct Report {
     pub cluster: String,
     /// The operator's user.
     pub user: String,
-    /// In this order, on every member.
+    /// In this order, on every replica.
     pub statements: Vec<Statement>,
 }
 
@@ -89,22 +90,22 @@ const NOT_ALWAYS_NEEDED: [(&str, Rule, &str); 2] = [
 
 /// From the object alone.
 pub fn report(name: String, object: &PublicationCluster, user: String) -> Report {
-    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
+    let control_table =
+        TableName { database: object.spec.control_database.clone(), table: CONTROL_TABLE_NAME.to_owned() };
     let databases = scopes(object);
-    let to = Grantee { user: Some(&user), databases: &databases, facade: &facade };
-    let reason = |right: Right| Reason { right: right.access(), rule: right.rule(), why: right.why() };
+    let to = Grantee { user: Some(&user), databases: &databases, control_table: &control_table };
+    let why = |right: Right| Reason { right: right.access(), rule: right.rule(), why: right.why() };
     let statements = statements(&Right::ALL, &to)
         .into_iter()
         .map(|statement| Statement {
             sql: statement.sql,
-            rights: statement.rights.into_iter().map(reason).collect(),
+            rights: statement.rights.into_iter().map(why).collect(),
             note: statement.prefix.then_some(NO_PREFIXES),
         })
-        .chain(NOT_ALWAYS_NEEDED.map(|(right, rule, why)| Statement {
-            sql: format!("GRANT {right} ON *.* TO {}", identifier(&user)),
-            rights: vec![Reason { right, rule: rule.id(), why }],
-            note: None,
-        }))
+        .chain(
+            NOT_ALWAYS_NEEDED
+                .map(|(right, rule, why)| grant(&[reason(right, rule, why)], "*.*", Some(&user))),
+        )
         .collect();
     Report { cluster: name, user, statements }
 }
@@ -182,46 +183,42 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
     Ok(report)
 }
 
-/// Several features need the same engine.
-pub(super) fn drop_repeated_engines(statements: &mut Vec<Statement>) {
-    let mut seen = std::collections::BTreeSet::new();
-    statements.retain(|it| !it.sql.starts_with("GRANT TABLE ENGINE") || seen.insert(it.sql.clone()));
-}
-
 fn for_requests(object: &PublicationCluster, user: &str, dbt: bool) -> Vec<Statement> {
     let entries = request_grants::entries(object);
     entries.flat_map(|(entry, table, _)| request_grants::of(entry, &table, user, dbt)).collect()
 }
 
 fn for_placement(object: &PublicationCluster, user: &str) -> Vec<Statement> {
-    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
-    let to = Grantee { user: Some(user), databases: &scopes(object), facade: &facade };
-    let reason = |(right, rule, why): (_, Rule, _)| Reason { right, rule: rule.id(), why };
-    let statement = |grant: placement::Grant| Statement {
-        sql: grant.sql,
-        rights: grant.rights.into_iter().map(reason).collect(),
-        note: grant.prefix.then_some(NO_PREFIXES),
-    };
-    placement::grants(&to).into_iter().map(statement).collect()
+    let rights = [
+        reason(
+            "SYSTEM SYNC REPLICA",
+            Rule::V2,
+            "the operator waits until a new replica has fetched the data",
+        ),
+        reason("SYSTEM DROP REPLICA", Rule::V2, "the operator takes a lost or rebuilt replica out of Keeper"),
+    ];
+    let placed = FAMILIES.iter().chain(&["Graphite"]).map(|family| format!("Replicated{family}MergeTree"));
+    let engines = Vec::from_iter(["Null".to_owned()].into_iter().chain(placed).map(|name| identifier(&name)));
+    let why =
+        "the operator creates replicas and guard tables; needed where table_engines_require_grant is on";
+    let mut all = on_each(&scopes(object), Some(user), &rights);
+    all.push(on_engines(&engines, Some(user), Rule::V2, why));
+    all
 }
 
 /// T: on the databases that the operator may publish in.
 pub(super) fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Statement> {
     let rights = [
-        Reason {
-            right: "ALTER DELETE",
-            rule: Rule::T3.id(),
-            why: "REPLACE PARTITION needs it on the table that changes",
-        },
-        Reason {
-            right: "SYSTEM SYNC REPLICA",
-            rule: Rule::T4.id(),
-            why: "the operator waits until every replica has the new partitions",
-        },
+        reason("ALTER DELETE", Rule::T3, "REPLACE PARTITION needs it on the table that changes"),
+        reason(
+            "SYSTEM SYNC REPLICA",
+            Rule::T4,
+            "the operator waits until every replica has the new partitions",
+        ),
     ];
-    let on_each_database = on_each(object, &scopes(object), Some(user), &rights).into_iter();
     let why = "old partitions are kept in a table with the target's engine";
-    on_each_database.chain(engines(&["ReplicatedMergeTree", "MergeTree"], user, Rule::T5, why)).collect()
+    let twins = engines(&["ReplicatedMergeTree", "MergeTree"], user, Rule::T5, why);
+    [on_each(&scopes(object), Some(user), &rights), twins].concat()
 }
 
 /// what `membership: Follow` needs.
@@ -235,16 +232,11 @@ pub(super) fn for_following(user: &str) -> Vec<Statement> {
 }
 
 fn engines(names: &[&str], user: &str, rule: Rule, why: &'static str) -> Vec<Statement> {
-    let grant = |engine: &&str| Statement {
-        sql: format!("GRANT TABLE ENGINE ON {engine} TO {}", identifier(user)),
-        rights: vec![Reason { right: "TABLE ENGINE", rule: rule.id(), why }],
+    let on = |engine: &&str| Statement {
         note: Some("only if table_engines_require_grant is on; name the engines of your targets"),
+        ..on_engines(&[engine.to_string()], Some(user), rule, why)
     };
-    names.iter().map(grant).collect()
-}
-
-fn reason(right: &'static str, rule: Rule, why: &'static str) -> Reason {
-    Reason { right, rule: rule.id(), why }
+    names.iter().map(on).collect()
 }
 
 /// R-3, Y-1: what each `checkUser` and `rebuildUser` needs in the databases of its access entry, and what the operator needs there
@@ -260,11 +252,11 @@ async fn for_other_users(client: &Client, object: &PublicationCluster, operator:
         let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
         if let Some(login) = &entry.check_user {
             let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
-            all.extend(on_each(object, &databases, user.as_deref(), &checks));
+            all.extend(on_each(&databases, user.as_deref(), &checks));
         }
         if let Some(login) = &entry.rebuild_user {
             let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
-            all.extend(for_copy_and_pause(object, &databases, user.as_deref(), operator));
+            all.extend(for_copy_and_pause(&databases, user.as_deref(), operator));
         }
     }
     if object.spec.access.iter().any(|entry| entry.rebuild_user.is_some()) {
@@ -291,20 +283,15 @@ pub fn for_rebuilds_with(
     extras: Extras,
 ) -> Vec<Statement> {
     let databases = scopes(object);
-    let mut all = for_copy_and_pause(object, &databases, Some(user), operator);
+    let mut all = for_copy_and_pause(&databases, Some(user), operator);
     all.push(for_query_log(operator));
     if extras.backfill || extras.rebalance || extras.creates {
-        all.extend(for_extras(object, &databases, Some(user), extras));
+        all.extend(for_extras(&databases, Some(user), extras));
     }
     all
 }
 
-fn for_copy_and_pause(
-    object: &PublicationCluster,
-    databases: &[DatabaseScope],
-    user: Option<&str>,
-    operator: &str,
-) -> Vec<Statement> {
+fn for_copy_and_pause(databases: &[DatabaseScope], user: Option<&str>, operator: &str) -> Vec<Statement> {
     let copies = [
         reason(
             "SELECT",
@@ -324,12 +311,12 @@ fn for_copy_and_pause(
         reason("ALTER SETTINGS", Rule::Y4, "a rebuild pauses inserts with a table setting"),
         reason("SYSTEM SYNC REPLICA", Rule::Y2, "it waits until a replica has every block of a range"),
     ];
-    [on_each(object, databases, user, &copies), on_each(object, databases, Some(operator), &pauses)].concat()
+    [on_each(databases, user, &copies), on_each(databases, Some(operator), &pauses)].concat()
 }
 
 fn for_query_log(operator: &str) -> Statement {
     let why = "a rebuild finds the newest writers and dropped parts in the query log";
-    on_everything(Some(operator), vec![reason("SYSTEM FLUSH LOGS", Rule::Y9, why)])
+    grant(&[reason("SYSTEM FLUSH LOGS", Rule::Y9, why)], "*.*", Some(operator))
 }
 
 /// What a `rebuildUser` may do besides copying rows.
@@ -351,7 +338,7 @@ async fn for_each_rebuild_user(
         let Some(login) = &entry.rebuild_user else { continue };
         let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
         let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
-        all.extend(for_extras(object, &databases, user.as_deref(), extras));
+        all.extend(for_extras(&databases, user.as_deref(), extras));
     }
     if all.is_empty() {
         let options = if extras.creates { "--rebuild-creates" } else { "--backfill, --rebalance" };
@@ -360,12 +347,7 @@ async fn for_each_rebuild_user(
     Ok(all)
 }
 
-fn for_extras(
-    object: &PublicationCluster,
-    databases: &[DatabaseScope],
-    user: Option<&str>,
-    extras: Extras,
-) -> Vec<Statement> {
+fn for_extras(databases: &[DatabaseScope], user: Option<&str>, extras: Extras) -> Vec<Statement> {
     let (mut in_databases, mut others) = (Vec::new(), Vec::new());
     if extras.backfill {
         in_databases.push(reason("dictGet", Rule::Y12, "the rebuildUser runs the queries of the views"));
@@ -373,57 +355,25 @@ fn for_extras(
     if extras.rebalance {
         let why = "the rebuildUser sends the inserts that were queued for the old shards";
         in_databases.push(reason("SYSTEM FLUSH DISTRIBUTED", Rule::Y14, why));
-        let sends = vec![
+        let sends = [
             reason("REMOTE", Rule::Y14, "the rebuildUser sends rows to other shards with cluster()"),
             reason("CREATE TEMPORARY TABLE", Rule::Y14, "an INSERT into a table function needs it"),
         ];
-        others.push(on_everything(user, sends));
+        others.push(grant(&sends, "*.*", user));
     } else if extras.replicate {
         let why = "the rebuildUser compares the copies with clusterAllReplicas()";
-        others.push(on_everything(user, vec![reason("REMOTE", Rule::Y21, why)]));
+        others.push(grant(&[reason("REMOTE", Rule::Y21, why)], "*.*", user));
     }
     if extras.creates {
         in_databases.push(reason("CREATE TABLE", Rule::Y16, "the rebuildUser creates the candidate"));
         others.extend(["", "Replicated"].map(|prefix| merge_tree_engines(prefix, user)));
     }
-    [on_each(object, databases, user, &in_databases), others].concat()
+    [on_each(databases, user, &in_databases), others].concat()
 }
 
 /// One statement for the engines that a rebuild supports.
 fn merge_tree_engines(prefix: &str, user: Option<&str>) -> Statement {
-    let kinds = ["", "Replacing", "Summing", "Aggregating", "Collapsing", "VersionedCollapsing"];
-    let engines = kinds.map(|kind| format!("TABLE ENGINE ON {prefix}{kind}MergeTree")).join(", ");
+    let engines = FAMILIES.map(|family| format!("{prefix}{family}MergeTree"));
     let why = "the candidate has one of these engines; needed where table_engines_require_grant is on";
-    Statement {
-        sql: format!("GRANT {engines} TO {}", grantee(user)),
-        rights: vec![reason("TABLE ENGINE", Rule::Y16, why)],
-        note: None,
-    }
-}
-
-fn grantee(user: Option<&str>) -> String {
-    user.map_or("<user>".to_owned(), identifier)
-}
-
-fn on_everything(user: Option<&str>, rights: Vec<Reason>) -> Statement {
-    let granted = rights.iter().map(|reason| reason.right).collect::<Vec<_>>().join(", ");
-    Statement { sql: format!("GRANT {granted} ON *.* TO {}", grantee(user)), rights, note: None }
-}
-
-/// One statement with these rights for each database.
-fn on_each(
-    object: &PublicationCluster,
-    databases: &[DatabaseScope],
-    user: Option<&str>,
-    rights: &[Reason],
-) -> Vec<Statement> {
-    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
-    let granted = rights.iter().map(|reason| reason.right).collect::<Vec<_>>().join(", ");
-    let selects = statements(&[Right::Select], &Grantee { user, databases, facade: &facade }).into_iter();
-    let grant = selects.map(|select| Statement {
-        sql: select.sql.replacen(Right::Select.access(), &granted, 1),
-        rights: rights.to_vec(),
-        note: select.prefix.then_some(NO_PREFIXES),
-    });
-    grant.collect()
+    on_engines(&engines, user, Rule::Y16, why)
 }

@@ -60,7 +60,6 @@ pub mod words;
 mod workload;
 
 pub use crate::presentation::{note, pages};
-pub use crate::telemetry::logging::LogFormat;
 pub use exit::USAGE;
 pub use parser::Cli;
 

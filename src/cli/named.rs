@@ -52,7 +52,6 @@ fn rebuild_name(text: &str) -> Option<&str> {
     REBUILD_PREFIXES.iter().find_map(|prefix| text.strip_prefix(prefix))
 }
 
-/// The name in `set/NAME`.
 pub(super) fn set_name(text: &str) -> Option<&str> {
     SET_PREFIXES.iter().find_map(|prefix| text.strip_prefix(prefix))
 }
@@ -155,7 +154,7 @@ pub(super) fn publication_name(rebuild: &TableRebuild) -> String {
     crate::cluster_access::rebuild::publication(rebuild).name_any()
 }
 
-/// An older installation has no such kind, and an older role has no right to it.
+/// A person's role need not include every kind. What the person may not list counts as absent.
 pub(super) fn unless_unavailable<T: Default>(answer: kube::Result<T>) -> kube::Result<T> {
     match answer {
         Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => Ok(T::default()),

@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use serde::Serialize;
 use std::io::{ErrorKind, Write};
 
-pub use crate::presentation::text::{columns, screen, wrapped};
+pub use crate::presentation::text::{columns, screen};
 
 /// Lets a terminal show the next text in place of its last line.
 pub(super) const CLEAR_LINE: &str = "\r\x1b[K";

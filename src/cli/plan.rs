@@ -18,7 +18,7 @@ use std::process::ExitCode;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
-pub struct Args {
+pub(crate) struct Args {
     /// File with ClusterPublications, PublicationSets, TableRebuilds or TablePlacements; `-` reads standard input.
     #[arg(short, long, value_hint = ValueHint::FilePath)]
     filename: PathBuf,

@@ -52,7 +52,6 @@ pub(super) fn as_called(text: &str) -> String {
     called::now().renamed_in(text, &TYPED.get_or_init(Typed::default).program)
 }
 
-/// The text as one word of a shell.
 pub(super) fn shell_word(text: &str) -> String {
     match text.chars().all(|c| c.is_alphanumeric() || "_-./:@".contains(c)) {
         true => text.to_owned(),

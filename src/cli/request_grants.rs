@@ -1,10 +1,9 @@
 //! The grants for one `sqlRequests` entry: the operator's on the request table, and a role for its authors.
 
-use super::grant_statement::{NO_PREFIXES, Reason, Statement};
+use super::grant_statement::{Reason, Statement, grant, on_each};
 use crate::api::{AccessRule, PublicationCluster};
 use crate::clickhouse::sql;
 use crate::cluster_access::scope;
-use publication_protocol::admission::preflight::rights::{Grantee, Right, statements};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::rule::Rule;
@@ -68,15 +67,10 @@ pub(super) fn role(table: &str) -> String {
 /// In the order in which they must run.
 pub(super) fn of(entry: &AccessRule, table: &TableName, operator: &str, dbt: bool) -> Vec<Statement> {
     let reason = |right, why| Reason { right, rule: Rule::W1.id(), why };
-    let grant = |rights: Vec<Reason>, on: &str, to: &str| {
-        let granted: Vec<&str> = rights.iter().map(|reason| reason.right).collect();
-        let sql = format!("GRANT {} ON {on} TO {}", granted.join(", "), identifier(to));
-        Statement { sql, rights, note: None }
-    };
     let plain = |sql, note| Statement { sql, rights: Vec::new(), note: Some(note) };
     let role = role(&table.table);
     let mut all = vec![
-        grant(OPERATOR.map(|(right, _, why)| reason(right, why)).into(), &sql::table(table), operator),
+        grant(&OPERATOR.map(|(right, _, why)| reason(right, why)), &sql::table(table), Some(operator)),
         plain(
             format!("CREATE ROLE IF NOT EXISTS {}", identifier(&role)),
             "Grant this role to each user who may publish through that request table.",
@@ -84,13 +78,8 @@ pub(super) fn of(entry: &AccessRule, table: &TableName, operator: &str, dbt: boo
     ];
     let rights = || AUTHOR.iter().chain(DBT.iter().filter(|_| dbt));
     let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
-    let to = Grantee { user: Some(&role), databases: &databases, facade: table };
     for &(right, _, why) in rights().filter(|(_, on, _)| on.is_none()) {
-        all.extend(statements(&[Right::Select], &to).into_iter().map(|select| Statement {
-            sql: select.sql.replacen(Right::Select.access(), right, 1),
-            rights: vec![reason(right, why)],
-            note: select.prefix.then_some(NO_PREFIXES),
-        }));
+        all.extend(on_each(&databases, Some(&role), &[reason(right, why)]));
     }
     for database in [table.database.as_str(), "system"] {
         if entry.databases.iter().any(|pattern| pattern.matches(database)) {
@@ -100,12 +89,12 @@ pub(super) fn of(entry: &AccessRule, table: &TableName, operator: &str, dbt: boo
             ));
         }
     }
-    all.extend(rights().filter_map(|&(right, on, why)| Some(grant(vec![reason(right, why)], on?, &role))));
-    let requests = vec![
+    all.extend(rights().filter_map(|&(right, on, why)| Some(grant(&[reason(right, why)], on?, Some(&role)))));
+    let requests = [
         reason("SELECT", "authors read the outcome"),
         reason("INSERT(id, spec)", "authors request a publication"),
         reason("ALTER UPDATE(withdraw)", "authors withdraw a request"),
     ];
-    all.push(grant(requests, &sql::table(table), &role));
+    all.push(grant(&requests, &sql::table(table), Some(&role)));
     all
 }

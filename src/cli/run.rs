@@ -10,11 +10,11 @@ use crate::kubernetes::scope::{Scope, namespace};
 use std::net::SocketAddr;
 use std::process::ExitCode;
 
-pub use crate::telemetry::logging::LogFormat;
+use crate::telemetry::logging::LogFormat;
 
 /// Arguments of `run`.
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Address that serves /livez, /readyz and /metrics.
     #[arg(long, default_value = "0.0.0.0:8080")]
     listen: SocketAddr,

@@ -173,8 +173,8 @@ pub(super) fn published(objects: &[ClusterPublication]) -> Vec<Published<'_>> {
         status.outcome == Some(Outcome::Succeeded) && status.authority_version.is_some()
     });
     let newest = all.iter().max_by_key(|(_, status)| status.completion_time.clone());
-    let root = newest.and_then(|(_, status)| status.facade_root.clone());
-    all.retain(|(_, status)| status.facade_root == root);
+    let root = newest.and_then(|(_, status)| status.control_table_root.clone());
+    all.retain(|(_, status)| status.control_table_root == root);
     let unsorted = all.clone();
     all.sort_by_cached_key(|(_, status)| (place_in_time(status, &unsorted), status.authority_version));
     // If the operator's clock was set back, the retained tables still show which publication is the last.

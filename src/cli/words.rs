@@ -59,7 +59,7 @@ pub fn shown(word: &Word) -> String {
 }
 
 /// A cell of the table as a sentence.
-pub fn sentence(cell: &str) -> String {
+pub(crate) fn sentence(cell: &str) -> String {
     let text = bare(cell);
     let first = text.chars().next().map(|c| c.to_uppercase().collect::<String>()).unwrap_or_default();
     format!("{first}{}.", text.chars().skip(1).collect::<String>())

@@ -1,6 +1,6 @@
 //! Y-17: the statements that set up `holdWriters`, for `grants` and `init`. None of them replaces anything.
 
-use super::grant_statement::{Reason, Statement};
+use super::grant_statement::{Statement, grant, reason};
 use crate::api::PublicationCluster;
 use publication_protocol::rebuild::writers::workload::{Scheduler, WORKLOAD_RIGHTS};
 use publication_protocol::sql::quoting::identifier;
@@ -41,15 +41,7 @@ fn leaf(name: &str, on_cluster: &str, root: &str) -> String {
 }
 
 pub(super) fn rights(operator: &str) -> Statement {
-    Statement {
-        sql: format!(
-            "GRANT {} ON *.* TO {}",
-            WORKLOAD_RIGHTS.map(|(right, _)| right).join(", "),
-            identifier(operator)
-        ),
-        rights: WORKLOAD_RIGHTS.map(|(right, why)| Reason { right, rule: Rule::Y17.id(), why }).into(),
-        note: None,
-    }
+    grant(&WORKLOAD_RIGHTS.map(|(right, why)| reason(right, Rule::Y17, why)), "*.*", Some(operator))
 }
 
 /// Everything for the workloads that the object names. `grants` asks no server, so notes say what to leave out.

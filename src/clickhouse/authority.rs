@@ -1,14 +1,14 @@
-//! C: the facade as a raw table. Judging what a mutation meant is the protocol's business, not this module's.
+//! C: the control table as a raw table. Judging what a mutation meant is the protocol's business, not this module's.
 
-use super::facade::Facade;
-use super::rows::SlotRow;
+use super::control_table::ControlTableDefinition;
+use super::rows::StoredRow;
 use super::sql;
 use super::transport::connection::Connection;
 use super::transport::error::mutation_outcome;
 use super::transport::settings;
 use super::transport::{Answer, Endpoint};
 use futures::future::join_all;
-use publication_protocol::authority::control_table::{BINDING_KEY, FacadeSeen};
+use publication_protocol::authority::control_table::{BINDING_KEY, ControlTableSeen};
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::{Mutation, MutationAnswer, MutationOutcome};
 use publication_protocol::driver::ports::ControlTable;
@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// ClickHouse's default `max_query_size`.
 const DEFAULT_QUERY_BYTES_MAX: usize = 256 << 10;
 
-/// The KeeperMap facade behind a connection.
+/// The control table behind a connection.
 #[derive(Debug, Clone)]
 pub struct Authority {
     connection: Arc<Connection>,
@@ -35,47 +35,54 @@ impl Authority {
     }
 
     /// `short` is a part of [`sql::slot`]. If it gives no row, nothing says who answered, and the whole is read.
-    async fn slot(
+    async fn stored(
         &self,
         endpoint: &Endpoint,
         key: &str,
         short: fn(&str, &str) -> sql::Sql,
     ) -> Result<(ServerUuid, Seen), ReadFailure> {
         let database = self.connection.control_database();
-        let (server, rows) = match self.connection.read::<SlotRow>(endpoint, &short(database, key)).await {
-            Err(ReadFailure::Malformed) => self.connection.read(endpoint, &sql::slot(database, key)).await?,
+        let (server, rows) = match self.connection.read::<StoredRow>(endpoint, &short(database, key)).await {
+            Err(ReadFailure::Malformed) => {
+                self.connection.read(endpoint, &sql::record(database, key)).await?
+            }
             found => found?,
         };
         Ok((server, decode(rows, key, database)?))
     }
 
-    /// Like [`ControlTable::read_exact`], on whichever server the endpoint reaches.
+    /// Like [`ControlTableDefinition::read_exact`], on whichever server the endpoint reaches.
     pub(super) async fn read_at(
         &self,
         endpoint: &Endpoint,
         key: &str,
     ) -> Option<(ServerUuid, Option<VersionedRow>)> {
-        self.slot(endpoint, key, sql::slot_and_binding).await.ok().map(|(server, seen)| (server, seen.row))
+        self.stored(endpoint, key, sql::record_and_binding)
+            .await
+            .ok()
+            .map(|(server, seen)| (server, seen.row))
     }
 }
 
-/// What one member shows of a slot and of the facade that it is in.
+/// What one replica shows of a record and of the control table that it is in.
 struct Seen {
     row: Option<VersionedRow>,
-    facade: FacadeSeen,
+    control_table: ControlTableSeen,
 }
 
 impl ControlTable for Authority {
     async fn read_all(&self, key: &str) -> AuthorityRead {
         let endpoints = self.connection.endpoints();
-        let answers =
-            join_all(endpoints.iter().map(|endpoint| self.slot(endpoint, key, sql::slot_and_facade))).await;
+        let answers = join_all(
+            endpoints.iter().map(|endpoint| self.stored(endpoint, key, sql::record_and_control_table)),
+        )
+        .await;
         let mut read = AuthorityRead::default();
         for (endpoint, answer) in endpoints.iter().zip(answers) {
             match answer {
                 Ok((server, seen)) => {
                     read.rows.push((server.clone(), seen.row));
-                    read.facades.push((server, seen.facade));
+                    read.control_tables.push((server, seen.control_table));
                 }
                 Err(failure) => read.failures.push((endpoint.label().to_owned(), failure)),
             }
@@ -130,7 +137,7 @@ fn query_id() -> Option<String> {
 }
 
 /// At most one row of each key and of each other kind.
-fn decode(rows: Vec<SlotRow>, key: &str, database: &str) -> Result<Seen, ReadFailure> {
+fn decode(rows: Vec<StoredRow>, key: &str, database: &str) -> Result<Seen, ReadFailure> {
     let (mut witnesses, mut table, mut by_key) = (0, None, BTreeMap::new());
     for row in rows {
         let repeated = match row.found {
@@ -143,7 +150,9 @@ fn decode(rows: Vec<SlotRow>, key: &str, database: &str) -> Result<Seen, ReadFai
                 let key = row.target_key.clone();
                 by_key.insert(key, VersionedRow { row: raw(row), version }).is_some()
             }
-            2 => table.replace(Facade::read(database, &row.payload).as_fact(database)).is_some(),
+            2 => table
+                .replace(ControlTableDefinition::read(database, &row.payload).as_fact(database))
+                .is_some(),
             _ => return Err(ReadFailure::Malformed),
         };
         if repeated {
@@ -151,10 +160,10 @@ fn decode(rows: Vec<SlotRow>, key: &str, database: &str) -> Result<Seen, ReadFai
         }
     }
     let binding = by_key.get(BINDING_KEY).cloned();
-    Ok(Seen { row: by_key.remove(key), facade: FacadeSeen { table, binding } })
+    Ok(Seen { row: by_key.remove(key), control_table: ControlTableSeen { table, binding } })
 }
 
-pub(super) fn raw(row: SlotRow) -> RawRow {
+pub(super) fn raw(row: StoredRow) -> RawRow {
     RawRow {
         target_key: row.target_key,
         operation_id: row.operation_id,

@@ -118,7 +118,7 @@ fn changes(old: &str, from: &Type, to: &Type) -> Vec<String> {
         (Integer, IPv4) => Some(format!("{old} != toUInt32({new})")),
         (Integer, Enum) => {
             let values: Vec<&str> =
-                to.arguments.iter().filter_map(|member| member.rsplit(' ').next()).collect();
+                to.arguments.iter().filter_map(|replica| replica.rsplit(' ').next()).collect();
             Some(format!("NOT has([{}], toFloat64({old}))", values.join(", ")))
         }
         (Enum, Enum) => Some(format!("{text} != toString({new})")),

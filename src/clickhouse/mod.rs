@@ -7,9 +7,9 @@
 
 mod authority;
 pub mod catalog;
+mod control_table;
 pub(crate) mod conversion;
 pub(crate) mod ddl;
-mod facade;
 pub(crate) mod rebuild;
 pub(crate) mod records;
 pub(crate) mod requests;
@@ -22,11 +22,11 @@ mod value_types;
 pub(crate) mod workload;
 
 pub use authority::Authority;
-pub use catalog::MemberCatalog;
-pub use catalog::processes::MemberProcesses;
+pub use catalog::ReplicaCatalog;
+pub use catalog::processes::ReplicaProcesses;
 pub use ddl::evidence::keeper::{KeeperQueue, Unproven};
 pub use ddl::{BootstrapOutcome, DistributedDdl};
 pub use transport::connection::{Connection, ConnectionError, ConnectionSpec};
 pub use transport::permit::Clock;
 pub use transport::tls::{ClientCertificate, TlsError, TlsMaterial};
-pub use transport::{Answer, Endpoint, OneShot, Timeouts};
+pub use transport::{Answer, Endpoint, Timeouts};

@@ -1,7 +1,7 @@
 //! lists the records of a control table, and reads many published targets at once. These reads authorise nothing.
 
 use super::authority::raw;
-use super::rows::{RecordKeyRow, SlotRow, TargetReplicationRow, TargetRow};
+use super::rows::{RecordKeyRow, StoredRow, TargetReplicationRow, TargetRow};
 use super::sql;
 use super::transport::Endpoint;
 use super::transport::ask::From;
@@ -10,7 +10,7 @@ use futures::future::try_join_all;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{Replication, TableFact, TableRow, table_fact};
 use publication_protocol::observation::unread::read_failure;
-use publication_protocol::record::{Record, Slot};
+use publication_protocol::record::{Record, StoredRecord};
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ pub(crate) struct Listed {
 /// Tables by database and name.
 pub(crate) type Tables = BTreeMap<(String, String), TableFact>;
 
-/// Every record by its key, from the first member that answers.
+/// Every record by its key, from the first replica that answers.
 pub(crate) async fn list(connection: &Connection) -> Result<BTreeMap<String, Listed>, Finding> {
     let query = sql::record_keys(connection.control_database()).here();
     let rows = anywhere(connection, |endpoint| connection.read_any::<RecordKeyRow>(endpoint, &query)).await?;
@@ -47,13 +47,14 @@ pub(crate) async fn list(connection: &Connection) -> Result<BTreeMap<String, Lis
 pub(crate) async fn read(
     connection: &Connection,
     keys: &[&str],
-    mut each: impl FnMut(Slot),
+    mut each: impl FnMut(StoredRecord),
 ) -> Result<(), Finding> {
     for keys in keys.chunks(RECORDS_PER_READ) {
         let query = sql::records(connection.control_database(), keys).here();
-        for row in anywhere(connection, |endpoint| connection.read_any::<SlotRow>(endpoint, &query)).await? {
+        for row in anywhere(connection, |endpoint| connection.read_any::<StoredRow>(endpoint, &query)).await?
+        {
             if let (Ok(version), Ok(record)) = (u64::try_from(row.version), Record::decode(&raw(row))) {
-                each(Slot { record, version });
+                each(StoredRecord { record, version });
             }
         }
     }
@@ -63,9 +64,9 @@ pub(crate) async fn read(
 /// V-1: the records of placed tables.
 pub(crate) async fn placed(connection: &Connection) -> Result<Vec<Record>, Finding> {
     let (listed, mut placed) = (list(connection).await?, Vec::new());
-    read(connection, &Vec::from_iter(listed.keys().map(String::as_str)), |slot| {
-        if slot.record.extension.placement.is_some() || slot.record.extension.transition.is_some() {
-            placed.push(slot.record);
+    read(connection, &Vec::from_iter(listed.keys().map(String::as_str)), |stored| {
+        if stored.record.extension.placement.is_some() || stored.record.extension.transition.is_some() {
+            placed.push(stored.record);
         }
     })
     .await?;
@@ -89,7 +90,7 @@ where
     first.map_or(Ok(Vec::new()), Err)
 }
 
-/// What every member has under the names of these targets, each at its own endpoint.
+/// What every replica has under the names of these targets, each at its own endpoint.
 pub(crate) async fn targets(
     connection: &Connection,
     targets: &[(&str, &str)],

@@ -1,6 +1,6 @@
 //! W: the request tables as one replica has them. Every write is strict, so it never undoes what a client wrote meanwhile.
 
-use super::facade::Facade;
+use super::control_table::ControlTableDefinition;
 use super::rows::Read;
 use super::sql::{Sql, requests as sql};
 use super::transport::connection::Connection;
@@ -55,9 +55,9 @@ pub(crate) struct RequestTables {
 }
 
 impl RequestTables {
-    /// Of the member at this index.
-    pub(crate) fn at(connection: Connection, member: usize) -> Option<Self> {
-        let endpoint = connection.endpoints().get(member)?.clone();
+    /// Of the replica at this index.
+    pub(crate) fn at(connection: Connection, replica: usize) -> Option<Self> {
+        let endpoint = connection.endpoints().get(replica)?.clone();
         Some(Self { connection: Arc::new(connection.reusing_connections()), endpoint })
     }
 
@@ -85,7 +85,8 @@ impl RequestTables {
     /// Whether the table is a KeeperMap table with this path. `None` if the replica has no such table.
     pub(crate) async fn has_path(&self, table: &str, path: &str) -> Result<Option<bool>, ReadFailure> {
         let definition = self.bytes(&sql::definition(&self.name(table))).await?;
-        let path_of = |text: &[u8]| Facade::read("", &String::from_utf8_lossy(text)).keeper_root;
+        let path_of =
+            |text: &[u8]| ControlTableDefinition::read("", &String::from_utf8_lossy(text)).keeper_root;
         Ok(definition.map(|text| path_of(&text).as_deref() == Some(path)))
     }
 

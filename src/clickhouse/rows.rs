@@ -12,14 +12,13 @@ pub trait Read {
 }
 
 /// A row that says which server gave it.
-pub trait Attributed {
+pub(crate) trait Attributed {
     /// `serverUUID()`, as text.
     fn server(&self) -> &str;
 }
 
 /// A row that another one can hold: ClickHouse's tuples are read as tuples and as nothing else.
 pub trait Held {
-    /// Its columns.
     type Columns;
 }
 
@@ -121,8 +120,8 @@ rows! {
     pub MutationRow of "system.mutations" { mutation_id: String }
     /// [`super::sql::count`]
     pub CountRow of "the candidate's row count" { rows: u64 }
-    /// [`super::sql::slot`]; `found` tells who answers (0), a row of the facade (1), and its definition, as `payload` (2).
-    pub SlotRow of "the control table" {
+    /// [`super::sql::slot`]; `found` tells who answers (0), a row of the control table (1), and its definition, as `payload` (2).
+    pub StoredRow of "the control table" {
         found: u8,
         target_key: String,
         operation_id: String,
@@ -173,12 +172,12 @@ rows! {
     /// [`super::sql::server`]
     pub ServerRow of "hostName() and version()" { host_name: String, tcp_port: u16, version: String, uptime_s: u64 }
     /// [`super::sql::facades`]
-    pub FacadeRow of "system.tables" { database: String, create_table_query: String }
+    pub ControlTableRow of "system.tables" { database: String, create_table_query: String }
     /// [`super::sql::definitions`]
     pub DefinitionRow of "system.tables" { database: String, name: String, engine: String, create_table_query: String }
     /// [`super::sql::configured_dictionaries`]
     pub ConfiguredRow of "system.dictionaries" { name: String, source: String }
-    /// [`super::sql::table_uses`]
+    /// [`super::sql::preflight::table_uses`]
     pub UseRow of "system.tables" { name: String, bytes: u64, dependent_databases: Vec<String>, dependent_tables: Vec<String> }
     /// [`super::sql::row_policies`]
     pub PolicyRow of "system.row_policies" { short_name: String, table: String, effect: String }
@@ -219,7 +218,7 @@ type Part<T> = Vec<<T as Held>::Columns>;
 
 /// [`super::sql::look`]
 #[derive(Debug, Clone, PartialEq, Eq, Row, Deserialize)]
-pub struct LookRow {
+pub(crate) struct LookRow {
     /// Who gave it.
     pub server: String,
     pub version: String,
@@ -249,7 +248,7 @@ impl Attributed for LookRow {
 
 /// [`super::sql::exists`]
 #[derive(Debug, Clone, PartialEq, Eq, Row, Deserialize)]
-pub struct ExistsRow {
+pub(crate) struct ExistsRow {
     /// 0 or 1.
     pub result: u8,
 }

@@ -18,7 +18,7 @@ pub type Each<T> = Vec<(String, Result<T, ReadFailure>)>;
 
 /// One self-test's tables behind a connection.
 #[derive(Debug)]
-pub struct ScratchTables {
+pub(crate) struct ScratchTables {
     connection: Arc<Connection>,
     ddl: DistributedDdl,
     scratch: Scratch,
@@ -26,17 +26,17 @@ pub struct ScratchTables {
 
 impl ScratchTables {
     /// Touches nothing yet.
-    pub fn new(connection: Arc<Connection>, ddl: DistributedDdl, scratch: Scratch) -> Self {
+    pub(crate) fn new(connection: Arc<Connection>, ddl: DistributedDdl, scratch: Scratch) -> Self {
         Self { connection, ddl, scratch }
     }
 
     /// Names and texts.
-    pub fn scratch(&self) -> &Scratch {
+    pub(crate) fn scratch(&self) -> &Scratch {
         &self.scratch
     }
 
     /// Sends a distributed statement, once.
-    pub async fn send(
+    pub(crate) async fn send(
         &self,
         server: &ServerUuid,
         step: ScratchStep,
@@ -46,12 +46,12 @@ impl ScratchTables {
     }
 
     /// C-2, C-3: sends a mutation of the map, once.
-    pub async fn mutate(&self, server: &ServerUuid, mutation: &Mutation) -> MutationAnswer {
+    pub(crate) async fn mutate(&self, server: &ServerUuid, mutation: &Mutation) -> MutationAnswer {
         authority::mutate(&self.connection, server, mutation, &self.scratch.mutation(mutation)).await
     }
 
-    /// Phase and version of the map's row of this key, as every member reads it.
-    pub async fn rows(&self, key: &str) -> Each<Option<(String, i64)>> {
+    /// Phase and version of the map's row of this key, as every replica reads it.
+    pub(crate) async fn rows(&self, key: &str) -> Each<Option<(String, i64)>> {
         let query = self.scratch.row(key);
         let one = async |endpoint: &Endpoint| {
             let (_, rows) = self.connection.read::<ScratchRow>(endpoint, &query).await?;
@@ -60,8 +60,8 @@ impl ScratchTables {
         self.each(one).await
     }
 
-    /// UUIDs of the tables that are there, by name, on every member.
-    pub async fn uuids(&self) -> Each<BTreeMap<String, String>> {
+    /// UUIDs of the tables that are there, by name, on every replica.
+    pub(crate) async fn uuids(&self) -> Each<BTreeMap<String, String>> {
         let names = self.scratch.names();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let query = sql::tables(self.connection.control_database(), &names);

@@ -13,6 +13,7 @@ use publication_protocol::admission::checks::{
     ApprovalNeed, Check, CheckTerms, Job, Measurement, Test, Unmeasured,
 };
 use publication_protocol::record::{Approval, CheckKind};
+use publication_protocol::sql::secrets::{self, Secret};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
@@ -53,7 +54,7 @@ fn need(policy: ApprovalPolicy) -> ApprovalNeed {
 }
 
 /// The checks of a spec. This repeats the CRD's rules, for `plan`.
-pub(super) fn list(checks: &[api::Check]) -> Result<Vec<Check>, Finding> {
+pub(crate) fn list(checks: &[api::Check]) -> Result<Vec<Check>, Finding> {
     let invalid = |message: String| Rule::R1.blocks(ErrorCode::SpecInvalid, message);
     if checks.len() > CHECKS_MAX {
         return Err(invalid(format!(
@@ -85,12 +86,22 @@ pub(super) fn check_name(name: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// The operator puts a spec's SQL into statements of its own, which a server may log or store with their secrets.
+pub(super) fn check_no_secret(sql: &str) -> Result<(), String> {
+    secrets::find(sql).first().map_or(Ok(()), |Secret { function, .. }| {
+        Err(format!(
+            "the SQL has a password or a key in {function}(), which others can now read; change it, and move that part into a view or a column's DEFAULT"
+        ))
+    })
+}
+
 fn test(check: &api::Check, earlier: &[api::Check]) -> Result<Test, String> {
     let name = &check.name;
     check_name(name)?;
     if earlier.iter().any(|other| other.name == *name) {
         return Err(format!("the name {name} is used twice"));
     }
+    check.sql.as_deref().map_or(Ok(()), check_no_secret)?;
     let percent = |percent: i64| u8::try_from(percent).ok().filter(|percent| *percent <= 100);
     let sql = |text: &String| (1..=SQL_CHARS_MAX).contains(&text.chars().count()).then(|| text.clone());
     let given = [
@@ -207,6 +218,10 @@ mod tests {
             (json!({"name": "a", "notNull": []}), "must list 1 to 32 columns"),
             (json!({"name": "a", "maxShrinkPercent": 101}), "maxShrinkPercent must be 0 to 100"),
             (json!({"name": "a", "replicasAgree": false}), "replicasAgree must be true"),
+            (
+                json!({"name": "a", "sql": "SELECT * FROM remote('h', d.t, 'u', 'hunter2')"}),
+                "the SQL has a password or a key in remote(), which",
+            ),
             (json!({"name": "a", "sql": "x".repeat(8_193)}), "sql must have 1 to 8192"),
         ] {
             let message = said(json!([key, check])).unwrap_err();

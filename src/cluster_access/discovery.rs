@@ -2,7 +2,7 @@
 //!
 //! The cluster's controller and the commands ask the servers. Everything else uses the list in the status.
 
-use crate::api::{Discovery, MemberStatus, PublicationCluster};
+use crate::api::{ClusterReplicaStatus, Discovery, PublicationCluster};
 use crate::clickhouse::catalog::survey::Surveyor;
 use crate::clickhouse::{Connection, Endpoint};
 use publication_protocol::observation::failure::ReadFailure;
@@ -10,7 +10,7 @@ use publication_protocol::observation::inventory::{ClusterRow, row_name};
 use publication_protocol::observation::unread::read_failure;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
-use publication_protocol::types::limits::MEMBERS_MAX;
+use publication_protocol::types::limits::REPLICAS_MAX;
 use publication_protocol::types::rule::Rule;
 use std::net::Ipv6Addr;
 
@@ -18,32 +18,32 @@ const HOST: &str = "{host}";
 
 /// The replicas that the status lists.
 pub(crate) fn known(cluster: &PublicationCluster) -> Vec<ClusterRow> {
-    let row = |member: &MemberStatus| {
+    let row = |server: &ClusterReplicaStatus| {
         Some(ClusterRow {
-            shard: member.shard.unwrap_or(1).try_into().ok()?,
+            shard: server.shard.unwrap_or(1).try_into().ok()?,
             // Under `members`, a server that did not answer has no number.
-            replica: member.replica.try_into().ok().filter(|replica| *replica > 0)?,
-            host: member.host.clone(),
-            port: member.port.try_into().ok()?,
+            replica: server.replica.try_into().ok().filter(|replica| *replica > 0)?,
+            host: server.host.clone(),
+            port: server.port.try_into().ok()?,
             is_local: false,
             internal_replication: None,
         })
     };
-    cluster.status.iter().flat_map(|status| &status.members).filter_map(row).collect()
+    cluster.status.iter().flat_map(|status| &status.replicas).filter_map(row).collect()
 }
 
-/// One endpoint for each member of the spec, or else for each of these rows.
+/// One endpoint for each replica of the spec, or else for each of these rows.
 pub(crate) fn endpoints(cluster: &PublicationCluster, rows: &[ClusterRow]) -> Result<Vec<Endpoint>, Finding> {
-    let Some(Discovery { member_url, .. }) = &cluster.spec.discovery else {
-        return cluster.spec.members.iter().map(|member| parsed("members", &member.endpoint)).collect();
+    let Some(Discovery { replica_url, .. }) = &cluster.spec.discovery else {
+        return cluster.spec.replicas.iter().map(|replica| parsed("members", &replica.endpoint)).collect();
     };
-    if !cluster.spec.members.is_empty() {
+    if !cluster.spec.replicas.is_empty() {
         return Err(invalid("discovery: give either members or discovery, not both".to_owned()));
     }
     let mut endpoints = Vec::new();
     for row in rows {
         let unfit = |why: &str| invalid(format!("discovery.memberUrl: {} {why}", row_name(rows, row)));
-        let endpoint = member_endpoint(member_url, row)
+        let endpoint = replica_endpoint(replica_url, row)
             .ok_or_else(|| unfit("does not fit it; correct that host in remote_servers, or use members"))?;
         if endpoints.contains(&endpoint) {
             return Err(unfit("gets the URL of another replica; add {shard} and {replica}, or use members"));
@@ -54,7 +54,7 @@ pub(crate) fn endpoints(cluster: &PublicationCluster, rows: &[ClusterRow]) -> Re
 }
 
 /// The template, filled in. A host can only be the beginning of the name, so it cannot change the scheme, domain or port.
-pub(crate) fn member_endpoint(template: &str, row: &ClusterRow) -> Option<Endpoint> {
+pub(crate) fn replica_endpoint(template: &str, row: &ClusterRow) -> Option<Endpoint> {
     let url =
         template.replace("{shard}", &row.shard.to_string()).replace("{replica}", &row.replica.to_string());
     let (scheme, rest) = url.split_once("://")?;
@@ -99,9 +99,9 @@ pub(super) async fn discover(
     for endpoint in std::iter::once(first.clone()).chain(others) {
         let connection = open(vec![endpoint.clone()])?;
         match (Surveyor { connection: &connection, endpoint: &endpoint }).cluster().await {
-            Ok(rows) if rows.len() > MEMBERS_MAX => {
+            Ok(rows) if rows.len() > REPLICAS_MAX => {
                 let message =
-                    format!("clusterName: {} replicas; at most {MEMBERS_MAX} are supported", rows.len());
+                    format!("clusterName: {} replicas; at most {REPLICAS_MAX} are supported", rows.len());
                 return Err(Rule::B1.blocks(ErrorCode::UnsupportedTopology, message));
             }
             Ok(rows) if !rows.is_empty() => return Ok(rows),
@@ -129,7 +129,7 @@ mod tests {
         let (host, internal_replication) = (host.to_owned(), None);
         let row =
             ClusterRow { shard: 2, replica: 3, host, port: 9000, is_local: false, internal_replication };
-        member_endpoint(template, &row).map(|endpoint| endpoint.label().to_owned())
+        replica_endpoint(template, &row).map(|endpoint| endpoint.label().to_owned())
     }
 
     // proves: X-1

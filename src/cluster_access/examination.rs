@@ -5,11 +5,11 @@ use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use publication_protocol::admission::inventory;
 use publication_protocol::admission::preflight::{ENTRY_FORMAT_MIN, old_entries, versions};
-use publication_protocol::authority::control_table::FacadeFact;
+use publication_protocol::authority::control_table::ControlTableFact;
 use publication_protocol::observation::database::is_replicated;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::inventory::{Inventory, row_name};
-use publication_protocol::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use publication_protocol::observation::replicas::{ReplicaAnswer, ReplicasAnswer, ReplicasAsk, Scope};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::remedies;
@@ -17,7 +17,7 @@ use publication_protocol::types::rule::Rule;
 use std::collections::BTreeMap;
 
 /// How a server is named to people: by the row of the cluster that it takes for its own.
-pub(crate) fn member_of(server: &ServerProbe) -> String {
+pub(crate) fn replica_of(server: &ServerProbe) -> String {
     let mut own = server.view.iter().filter(|row| row.is_local);
     match (own.next(), own.next()) {
         (Some(row), None) => row_name(&server.view, row),
@@ -34,10 +34,10 @@ pub(crate) fn inventory_of(
     inventory(&cluster.spec.cluster_name, declared, &as_answer(servers))
 }
 
-fn as_answer(servers: &[ServerProbe]) -> MembersAnswer {
-    let members = servers
+fn as_answer(servers: &[ServerProbe]) -> ReplicasAnswer {
+    let replicas = servers
         .iter()
-        .map(|server| MemberAnswer {
+        .map(|server| ReplicaAnswer {
             server_uuid: server.server_uuid.clone(),
             server_version: server.version.clone(),
             view: server.view.clone(),
@@ -47,7 +47,7 @@ fn as_answer(servers: &[ServerProbe]) -> MembersAnswer {
             count: None,
         })
         .collect();
-    MembersAnswer { members, failures: Vec::new() }
+    ReplicasAnswer { replicas, failures: Vec::new() }
 }
 
 /// P-6: whether the control database is `Replicated` on all these servers.
@@ -55,9 +55,9 @@ pub(crate) fn control_is_replicated(servers: &[ServerProbe]) -> bool {
     is_replicated(&as_answer(servers))
 }
 
-/// B-2: what is asked of the members through one of them.
-pub(crate) fn reach(cluster: &PublicationCluster) -> MembersAsk {
-    MembersAsk {
+/// B-2: what is asked of the replicas through one of them.
+pub(crate) fn reach(cluster: &PublicationCluster) -> ReplicasAsk {
+    ReplicasAsk {
         scope: Scope::Cluster,
         cluster: cluster.spec.cluster_name.clone(),
         database: cluster.spec.control_database.clone(),
@@ -67,12 +67,12 @@ pub(crate) fn reach(cluster: &PublicationCluster) -> MembersAsk {
     }
 }
 
-/// B-2: members that reach each other must be the servers behind the endpoints. P-7: if they cannot query each other, the
-/// finding is a warning, because every publication asks each member at its own endpoint.
-pub(crate) fn among_members(
+/// B-2: replicas that reach each other must be the servers behind the endpoints. P-7: if they cannot query each other, the
+/// finding is a warning, because every publication asks each replica at its own endpoint.
+pub(crate) fn among_replicas(
     cluster: &PublicationCluster,
     direct: &Inventory,
-    through: &MembersAnswer,
+    through: &ReplicasAnswer,
 ) -> Result<(), Finding> {
     if let Some((_, failure)) = through.failures.first() {
         return Err(apart(*failure));
@@ -88,10 +88,10 @@ pub(crate) fn among_members(
 
 fn apart(failure: ReadFailure) -> Finding {
     let (code, why, remedy) = match failure {
-        ReadFailure::BetweenMembers => (
+        ReadFailure::BetweenReplicas => (
             ErrorCode::AccessDenied,
             "the user lacks REMOTE, or they reject each other's login",
-            remedies::BETWEEN_MEMBERS,
+            remedies::BETWEEN_REPLICAS,
         ),
         _ => (
             ErrorCode::EndpointUnavailable,
@@ -142,19 +142,19 @@ fn block(rule: &'static str, message: String) -> Option<Finding> {
 }
 
 fn control_database(cluster: &PublicationCluster, server: &ServerProbe) -> Option<Finding> {
-    let (database, member) = (&cluster.spec.control_database, member_of(server));
+    let (database, replica) = (&cluster.spec.control_database, replica_of(server));
     match server.control_database_engine.as_deref() {
         Some("Atomic") => None,
         Some(engine) => block(
             "B-3",
             format!(
-                "controlDatabase: {database} has the engine {engine} on {member}; it must be Atomic on every replica, or Replicated on every replica"
+                "controlDatabase: {database} has the engine {engine} on {replica}; it must be Atomic on every replica, or Replicated on every replica"
             ),
         ),
         None => block(
             "B-3",
             format!(
-                "controlDatabase: {database} does not exist on {member}, or the user cannot see it; create it as Atomic and grant it"
+                "controlDatabase: {database} does not exist on {replica}, or the user cannot see it; create it as Atomic and grant it"
             ),
         ),
     }
@@ -162,25 +162,25 @@ fn control_database(cluster: &PublicationCluster, server: &ServerProbe) -> Optio
 
 fn entry_format(server: &ServerProbe) -> Option<Finding> {
     let new = server.ddl_entry_format_version.is_some_and(|version| version >= ENTRY_FORMAT_MIN);
-    (!new).then(|| old_entries(&member_of(server)))
+    (!new).then(|| old_entries(&replica_of(server)))
 }
 
 /// A statement's token comes back from the queue in its settings, and from nowhere else (D-3).
 fn queue_settings(server: &ServerProbe) -> Option<Finding> {
     const MAP: &str = "Map(String, String)";
-    let member = member_of(server);
+    let replica = replica_of(server);
     match server.ddl_queue_settings.as_deref() {
         Some(MAP) => None,
         Some(other) => block(
             "B-4",
             format!(
-                "system.distributed_ddl_queue shows settings as {other} on {member}, not as {MAP}; run a tested server version"
+                "system.distributed_ddl_queue shows settings as {other} on {replica}, not as {MAP}; run a tested server version"
             ),
         ),
         None => block(
             "B-4",
             format!(
-                "system.distributed_ddl_queue shows no settings on {member}; grant SELECT on it, or run a tested server version"
+                "system.distributed_ddl_queue shows no settings on {replica}; grant SELECT on it, or run a tested server version"
             ),
         ),
     }
@@ -189,14 +189,18 @@ fn queue_settings(server: &ServerProbe) -> Option<Finding> {
 /// The same is asked again at each admission.
 fn version(cluster: &PublicationCluster, server: &ServerProbe) -> Option<Finding> {
     let accepted = cluster.spec.accept.untested_versions.iter().cloned().collect();
-    versions::untested(&server.version, &member_of(server), &accepted)
+    versions::untested(&server.version, &replica_of(server), &accepted)
 }
 
-/// B-5: the facades that each server has.
-pub(crate) fn facade_facts(control_database: &str, servers: &[ServerProbe]) -> Vec<FacadeFact> {
-    let fact = |server: &ServerProbe| FacadeFact {
-        member: member_of(server),
-        tables: server.facades.iter().map(|facade| facade.as_fact(control_database)).collect(),
+/// B-5: the control tables that each server has.
+pub(crate) fn control_table_facts(control_database: &str, servers: &[ServerProbe]) -> Vec<ControlTableFact> {
+    let fact = |server: &ServerProbe| ControlTableFact {
+        replica: replica_of(server),
+        tables: server
+            .control_tables
+            .iter()
+            .map(|control_table| control_table.as_fact(control_database))
+            .collect(),
     };
     servers.iter().map(fact).collect()
 }
@@ -234,7 +238,7 @@ mod tests {
             uptime_s: 60,
             view: vec![view(1), view(2)],
             control_database_engine: Some("Atomic".into()),
-            facades: vec![],
+            control_tables: vec![],
             ddl_entry_format_version: Some(2),
             ddl_queue_settings: Some("Map(String, String)".into()),
         }
@@ -248,7 +252,7 @@ mod tests {
     #[test]
     fn members_that_reach_other_servers_than_the_endpoints_are_refused() {
         let direct = inventory_of(&cluster(), &[server(1, 1), server(2, 2)]).unwrap();
-        let through = |servers: &[ServerProbe]| among_members(&cluster(), &direct, &as_answer(servers));
+        let through = |servers: &[ServerProbe]| among_replicas(&cluster(), &direct, &as_answer(servers));
         assert_eq!(through(&[server(2, 2), server(1, 1)]), Ok(()));
         let judged = |servers: &[ServerProbe]| said(through(servers).err().as_slice());
         // Behind the second row is another server than behind the second endpoint; or they are the other way round.
@@ -268,9 +272,9 @@ mod tests {
     #[test]
     fn members_that_cannot_query_each_other_are_a_warning() {
         let direct = inventory_of(&cluster(), &[server(1, 1), server(2, 2)]).unwrap();
-        for failure in [ReadFailure::BetweenMembers, ReadFailure::Unavailable] {
-            let through = MembersAnswer { members: vec![], failures: vec![("ch-1:8443".into(), failure)] };
-            let finding = among_members(&cluster(), &direct, &through).unwrap_err();
+        for failure in [ReadFailure::BetweenReplicas, ReadFailure::Unavailable] {
+            let through = ReplicasAnswer { replicas: vec![], failures: vec![("ch-1:8443".into(), failure)] };
+            let finding = among_replicas(&cluster(), &direct, &through).unwrap_err();
             assert_eq!((finding.severity, finding.rule), (Severity::Warn, "P-7"));
         }
     }

@@ -56,7 +56,7 @@ pub(crate) async fn admitted<'a>(
         Vec::from_iter(rules.iter().filter(|rule| rule.admits(&namespace, &own, &labels, database)));
     // What was sent is carried through, also when the request table is no longer configured.
     let sent =
-        object.status.as_ref().is_some_and(|status| status.holds_slot() && status.dispatch_time.is_some());
+        object.status.as_ref().is_some_and(|status| status.holds_record() && status.dispatch_time.is_some());
     let counts = |rule: &&AccessRule| sent || is_own_entry(object, rule);
     if admitting.iter().any(counts) {
         references::permitted(object, |other| {
@@ -115,7 +115,7 @@ pub(crate) fn no_cluster(namespace: &str, name: &str) -> Finding {
 
 /// A cluster that is going takes nothing new; what was dispatched there is carried through.
 pub(crate) fn not_going(object: &ClusterPublication, cluster: &PublicationCluster) -> Result<(), Finding> {
-    if cluster.metadata.deletion_timestamp.is_none() || object.holds_slot() {
+    if cluster.metadata.deletion_timestamp.is_none() || object.holds_record() {
         return Ok(());
     }
     let message = format!(
@@ -151,14 +151,14 @@ pub(crate) fn scope(pattern: &api::DatabasePattern) -> Option<DatabaseScope> {
     }
 }
 
-/// Root of a cluster whose facade is ready; otherwise what stands against it.
+/// Root of a cluster whose control table is ready; otherwise what stands against it.
 pub(crate) fn root(cluster: &PublicationCluster) -> Result<RootId, Finding> {
     let status = cluster.status.clone().unwrap_or_default();
-    // What a probe said of another spec says nothing of this one: its members may be another cluster's.
+    // What a probe said of another spec says nothing of this one: its replicas may be another cluster's.
     if status.observed_generation != cluster.metadata.generation {
         return Err(unprobed(cluster));
     }
-    let root = status.facade_root.clone().and_then(|root| RootId::try_from(root).ok());
+    let root = status.control_table_root.clone().and_then(|root| RootId::try_from(root).ok());
     match root {
         Some(root) if is_true(&status.conditions, ConditionType::FacadeReady) => Ok(root),
         _ => Err(not_ready(cluster)),
@@ -236,7 +236,7 @@ pub(crate) fn intent(
     let namespace = object.namespace().unwrap_or_default();
     let created_ms = created_ms(object);
     let status = object.status.clone().unwrap_or_default();
-    let shown_root = status.facade_root.and_then(|root| RootId::try_from(root).ok());
+    let shown_root = status.control_table_root.and_then(|root| RootId::try_from(root).ok());
     let shown_version = status.authority_version.and_then(|v| u64::try_from(v).ok());
     let uid = object.uid().unwrap_or_default();
     Ok(Intent {
@@ -291,7 +291,6 @@ pub(crate) fn deadline_passed(object: &ClusterPublication, now_ms: u64) -> bool 
     object.is_release_pending() || deadline_ms(object).is_some_and(|at| now_ms > at)
 }
 
-/// The row expectation of an object.
 pub(crate) fn rows(object: &ClusterPublication) -> Result<RowExpectation, Finding> {
     let bounds = object.spec.rows.bounds().ok_or_else(|| {
         let message = "rows: give exact, or min and max with min <= max, none negative";

@@ -4,8 +4,8 @@ use super::root;
 use crate::api::{PublicationCluster, TablePlacement};
 use kube::ResourceExt;
 use publication_protocol::driver::placement::Request;
-use publication_protocol::driver::verdict::SlotName;
-use publication_protocol::placement::{Goal, Wish};
+use publication_protocol::driver::verdict::RecordName;
+use publication_protocol::placement::{Goal, Selection};
 use publication_protocol::record::Owner;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
@@ -20,9 +20,9 @@ pub(crate) fn request(
 ) -> Result<Request, Finding> {
     let goal = match object.metadata.deletion_timestamp {
         Some(_) => Goal::End,
-        None => Goal::Place { wish: wish(object)?, reclaim: object.reclaims() },
+        None => Goal::Place { selection: selection(object)?, reclaim: object.reclaims() },
     };
-    let slot = SlotName {
+    let stored = RecordName {
         root: usable_root(cluster)?,
         cluster: cluster.spec.cluster_name.clone(),
         database: object.spec.database.clone(),
@@ -36,13 +36,13 @@ pub(crate) fn request(
         uid: object.uid().unwrap_or_default(),
         created_ms: 0,
     };
-    Ok(Request::new(slot, owner, goal))
+    Ok(Request::new(stored, owner, goal))
 }
 
-fn wish(object: &TablePlacement) -> Result<Wish, Finding> {
-    match (object.spec.replication, &object.spec.members) {
-        (Some(copies), None) => Ok(Wish::Copies(u32::try_from(copies).unwrap_or(0))),
-        (None, Some(members)) => Ok(Wish::Members(members.clone())),
+fn selection(object: &TablePlacement) -> Result<Selection, Finding> {
+    match (object.spec.replication, &object.spec.replicas) {
+        (Some(copies), None) => Ok(Selection::Copies(u32::try_from(copies).unwrap_or(0))),
+        (None, Some(replicas)) => Ok(Selection::Replicas(replicas.clone())),
         _ => Err(Rule::V1.blocks(ErrorCode::SpecInvalid, "spec: set exactly one of replication and members")),
     }
 }
@@ -52,7 +52,7 @@ fn usable_root(cluster: &PublicationCluster) -> Result<RootId, Finding> {
     root(cluster).or_else(|finding| {
         let status =
             cluster.status.as_ref().filter(|it| it.observed_generation == cluster.metadata.generation);
-        let shown = status.and_then(|status| RootId::try_from(status.facade_root.clone()?).ok());
+        let shown = status.and_then(|status| RootId::try_from(status.control_table_root.clone()?).ok());
         let is_down = finding.severity == Severity::Wait && finding.code == ErrorCode::EndpointUnavailable;
         shown.filter(|_| is_down).ok_or(finding)
     })

@@ -68,7 +68,7 @@ pub(crate) fn publication(object: &TableRebuild) -> ClusterPublication {
             database: spec.database,
             target: spec.target,
             candidate: candidate(object),
-            // An operator that does not know rebuilds must not publish a candidate that is half filled.
+            // No table has this many rows, so only the rebuild's proof lets the candidate pass.
             rows: RowExpectation { min: Some(1 << 53), ..RowExpectation::default() },
             invocation_id: Some(format!("rebuild:{uid}")),
             rebuild: Some(RebuildRef { name, uid }),
@@ -85,7 +85,8 @@ pub(crate) fn publication(object: &TableRebuild) -> ClusterPublication {
 
 /// A pause must be lifted also while the cluster is not ready.
 pub(crate) fn last_root(cluster: &PublicationCluster) -> Result<RootId, Finding> {
-    let shown = cluster.status.as_ref().and_then(|status| RootId::try_from(status.facade_root.clone()?).ok());
+    let shown =
+        cluster.status.as_ref().and_then(|status| RootId::try_from(status.control_table_root.clone()?).ok());
     shown.map_or_else(|| super::root(cluster), Ok)
 }
 
@@ -221,7 +222,16 @@ pub(crate) async fn permit(
         .flat_map(|rule| &rule.databases)
         .filter_map(scope)
         .collect();
+    check_no_secrets(&object.spec)?;
     checks::list(&object.spec.checks).map(drop)
+}
+
+fn check_no_secrets(spec: &TableRebuildSpec) -> Result<(), Finding> {
+    let columns = spec.columns.values().map(|sql| ("columns", sql));
+    columns.chain(spec.filter.iter().map(|sql| ("where", sql))).try_for_each(|(field, sql)| {
+        checks::check_no_secret(sql)
+            .map_err(|why| Rule::Y1.blocks(ErrorCode::SpecInvalid, format!("{field}: {why}")))
+    })
 }
 
 /// The request for a rebuild that is known only from its record.
@@ -269,6 +279,20 @@ pub(crate) async fn stored(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_expression_with_a_key_is_refused_without_it() {
+        let refusal = |field: &str, value| {
+            let spec = json!({"clusterRef": {"name": "c"}, "database": "d", "target": "t", field: value});
+            check_no_secrets(&serde_json::from_value(spec).unwrap()).err().map(|why| why.message)
+        };
+        let sql = "decrypt('aes-128-ecb', a, 'hunter2hunter2xx')";
+        for (field, value) in [("columns", json!({"a": sql})), ("where", json!(format!("{sql} != ''")))] {
+            let message = refusal(field, value).unwrap();
+            assert!(message.starts_with(field) && !message.contains("hunter2"), "{message}");
+        }
+        assert_eq!(refusal("columns", json!({"a": "lower(password)"})), None);
+    }
 
     #[test]
     fn a_rate_has_the_units_of_a_quantity() {

@@ -21,7 +21,7 @@ const FAILED_MS: u64 = 30_000;
 
 /// Whether the target may have other rows than its dictionaries. A cleanup can stay blocked for long, so they do not wait for it.
 pub(super) fn is_due(report: &Report, was_blocked: bool) -> bool {
-    let record = report.slot.as_ref().map(|slot| &slot.record);
+    let record = report.stored.as_ref().map(|stored| &stored.record);
     match report.end {
         End::Succeeded => true,
         // A swap was taken back.
@@ -43,11 +43,11 @@ pub(super) async fn settle(
     report: &Report,
     record: Option<&Record>,
 ) -> Vec<Finding> {
-    let retained = report.slot.as_ref().and_then(|slot| {
+    let retained = report.stored.as_ref().and_then(|stored| {
         // A set keeps old partitions until it ends, also if nobody asked to retain them.
-        let mut all = slot.record.generations().into_iter();
+        let mut all = stored.record.generations().into_iter();
         all.find(|kept| {
-            kept.operation == slot.record.operation && kept.until_ms > slot.record.payload.updated_ms
+            kept.operation == stored.record.operation && kept.until_ms > stored.record.payload.updated_ms
         })
     });
     let target = TableName { database: database.to_owned(), table: target.to_owned() };

@@ -10,8 +10,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::driver::bootstrap::Progress;
 use publication_protocol::driver::verdict::Outcome;
 use publication_protocol::driver::{End, Held, Report, Requeue};
-use publication_protocol::record::Slot;
-use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::record::StoredRecord;
+use publication_protocol::strategy::exchange::replica::ReplicaState;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::phase::Phase;
@@ -44,12 +44,12 @@ fn typed<T: serde::de::DeserializeOwned>(kind: &str, spec: &Value) -> T {
     serde_json::from_value(object).unwrap()
 }
 
-fn held(phase: Phase, end: End, second: MemberState) -> Report {
+fn held(phase: Phase, end: End, second: ReplicaState) -> Report {
     let record = record_in(phase, 2);
-    let servers = record.payload.inventory.members.iter().map(|m| m.server_uuid.clone());
-    let states = servers.zip([MemberState::Committed, second]).collect();
+    let servers = record.payload.inventory.replicas.iter().map(|m| m.server_uuid.clone());
+    let states = servers.zip([ReplicaState::Committed, second]).collect();
     Report {
-        slot: Some(Slot { record, version: 7 }),
+        stored: Some(StoredRecord { record, version: 7 }),
         states,
         converged: true,
         ..Report::of_nothing(end, vec![])
@@ -79,14 +79,14 @@ fn publications() {
     let behind =
         Report { held: Some(Held::Behind("shop/a".into())), ..Report::of_nothing(End::Waiting, vec![]) };
     let blocked =
-        Report { findings: vec![partial], ..held(Phase::InProgress, End::Stalled, MemberState::Pending) };
+        Report { findings: vec![partial], ..held(Phase::InProgress, End::Stalled, ReplicaState::Pending) };
     for (name, report) in [
         ("publication-waits-for-rows", found(End::Waiting, thin)),
         ("publication-waits-for-a-member", found(End::Waiting, silent)),
         ("publication-waits-for-another", behind),
         ("publication-waits-for-approval", Report { converged: true, ..found(End::Waiting, unapproved) }),
-        ("publication-runs", held(Phase::InProgress, End::Waiting, MemberState::Pending)),
-        ("publication-succeeded", held(Phase::Completed, End::Succeeded, MemberState::Committed)),
+        ("publication-runs", held(Phase::InProgress, End::Waiting, ReplicaState::Pending)),
+        ("publication-succeeded", held(Phase::Completed, End::Succeeded, ReplicaState::Committed)),
         ("publication-failed", found(End::Failed, late)),
         ("publication-blocked", blocked),
     ] {
@@ -108,8 +108,8 @@ fn sets() {
     let missing = Finding::block(ErrorCode::CandidateInvalid, "B-7", "the candidate is missing");
     for (name, report) in [
         ("set-blocked", found(End::Stalled, missing)),
-        ("set-runs", held(Phase::InProgress, End::Waiting, MemberState::Pending)),
-        ("set-succeeded", held(Phase::Completed, End::Succeeded, MemberState::Committed)),
+        ("set-runs", held(Phase::InProgress, End::Waiting, ReplicaState::Pending)),
+        ("set-succeeded", held(Phase::Completed, End::Succeeded, ReplicaState::Committed)),
         ("set-waits-for-approval", found(End::Waiting, unapproved)),
     ] {
         let (set, facts, now) =
@@ -213,9 +213,9 @@ fn verdicts() {
     let object: PublicationVerdict = typed("PublicationVerdict", &spec);
     let stale = Finding::block(ErrorCode::VerdictStale, "J-1", "the evidence has changed");
     let silent = Finding::wait(ErrorCode::EndpointUnavailable, "B-2", "h1: no answer");
-    let slot = Slot { record: record_in(Phase::Abandoned, 2), version: 7 };
+    let stored = StoredRecord { record: record_in(Phase::Abandoned, 2), version: 7 };
     for (name, outcome) in [
-        ("verdict-applied", Outcome::Applied(Box::new(slot))),
+        ("verdict-applied", Outcome::Applied(Box::new(stored))),
         ("verdict-refused", Outcome::Refused(stale)),
         ("verdict-waits", Outcome::Waiting(silent, Requeue::AfterMs(250))),
     ] {

@@ -1,7 +1,7 @@
 //! The status of both kinds fits into its size limit, whatever the replicas are called and say.
 
 use crate::api::MESSAGE_BYTES_MAX;
-use crate::api::{ClusterPublicationStatus, MemberStatus, PublicationCluster};
+use crate::api::{ClusterPublicationStatus, ClusterReplicaStatus, PublicationCluster};
 use crate::build::{self, RETIRED, account, dispatched, prepared};
 use crate::controller::cluster::status::{self as cluster, Examined, Observed};
 use crate::controller::publication::status::{Facts, project};
@@ -11,15 +11,15 @@ use publication_protocol::driver::bootstrap::Progress;
 use publication_protocol::driver::diagnose::{Blocking, Stuck, StuckCause, Waited};
 use publication_protocol::driver::{End, Report};
 use publication_protocol::observation::backlog::EntryState;
-use publication_protocol::observation::inventory::Member;
+use publication_protocol::observation::inventory::Replica;
 use publication_protocol::observation::queue::Receipt;
-use publication_protocol::record::{Record, Slot};
+use publication_protocol::record::{Record, StoredRecord};
 use publication_protocol::strategy::exchange::classify::Classification;
-use publication_protocol::strategy::exchange::replica::{Found, MemberState, Mismatch};
+use publication_protocol::strategy::exchange::replica::{Found, Mismatch, ReplicaState};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::Action;
-use publication_protocol::types::limits::MEMBERS_MAX;
+use publication_protocol::types::limits::REPLICAS_MAX;
 use publication_protocol::types::phase::Phase;
 use serde::Serialize;
 
@@ -30,7 +30,7 @@ fn host(n: u32) -> String {
     format!("{}.h{n:02}", "x".repeat(249))
 }
 
-/// Published, its drop failed on every member, and every host's name is as long as it can be.
+/// Published, its drop failed on every replica, and every host's name is as long as it can be.
 fn record() -> Record {
     let publish = dispatched(
         prepared(ALL, true),
@@ -42,46 +42,46 @@ fn record() -> Record {
     let retire =
         dispatched(account(publish), Phase::RetirePending, Action::Retire, build::CANDIDATE, Some(RETIRED));
     let mut record = account(dispatched(account(retire), Phase::DropPending, Action::Drop, RETIRED, None));
-    for member in &mut record.payload.inventory.members {
-        member.host = host(member.replica);
+    for replica in &mut record.payload.inventory.replicas {
+        replica.host = host(replica.number);
     }
     for dispatch in &mut record.payload.dispatches {
-        let codes = record.payload.inventory.members.iter().map(|m| (m.server_uuid.clone(), 65_535));
+        let codes = record.payload.inventory.replicas.iter().map(|m| (m.server_uuid.clone(), 65_535));
         dispatch.receipt = Some(Receipt::of(codes.collect()));
     }
     record
 }
 
-/// A diagnosis that has more to say of each member than a status has room for.
-fn stuck(members: &[Member]) -> Stuck {
-    let older = |member: &Member| Blocking {
+/// A diagnosis that has more to say of each replica than a status has room for.
+fn stuck(replicas: &[Replica]) -> Stuck {
+    let older = |replica: &Replica| Blocking {
         entry: build::entry_name(7),
         here: EntryState::Active,
         age_s: 7_200,
-        unfinished: vec![(member.clone(), EntryState::Active); 3],
+        unfinished: vec![(replica.clone(), EntryState::Active); 3],
     };
-    let waited = |member: &Member| Waited {
-        member: member.clone(),
-        causes: vec![StuckCause::HostNotLocal, StuckCause::OlderEntry(older(member))],
+    let waited = |replica: &Replica| Waited {
+        replica: replica.clone(),
+        causes: vec![StuckCause::HostNotLocal, StuckCause::OlderEntry(older(replica))],
     };
-    Stuck { entry: build::entry_name(8), members: members.iter().map(waited).collect() }
+    Stuck { entry: build::entry_name(8), replicas: replicas.iter().map(waited).collect() }
 }
 
-/// Every text full: of each member, of the error, of every condition that can say something.
-fn full(state: impl Fn(u32) -> MemberState) -> Report {
+/// Every text full: of each replica, of the error, of every condition that can say something.
+fn full(state: impl Fn(u32) -> ReplicaState) -> Report {
     let record = record();
-    let members = record.payload.inventory.members.clone();
+    let replicas = record.payload.inventory.replicas.clone();
     let findings = |n: u32| {
         let text = format!("{}: {}\n\u{0}", host(n), "what a server said, at length ".repeat(150));
         Finding::block(ErrorCode::CleanupBlocked, "G-4", text)
     };
     Report {
-        states: members.iter().map(|m| (m.server_uuid.clone(), state(m.replica))).collect(),
+        states: replicas.iter().map(|m| (m.server_uuid.clone(), state(m.number))).collect(),
         findings: (1..=ALL).map(findings).collect(),
         warnings: (1..=ALL).map(findings).collect(),
         class: Some(Classification::PartialTerminal),
-        stuck: Some(stuck(&members)),
-        slot: Some(Slot { record, version: u64::from(u32::MAX) }),
+        stuck: Some(stuck(&replicas)),
+        stored: Some(StoredRecord { record, version: u64::from(u32::MAX) }),
         converged: true,
         ..Report::of_nothing(End::Stalled, vec![])
     }
@@ -106,9 +106,9 @@ fn fits(what: &str, status: &impl Serialize) {
 // proves: K29
 #[test]
 fn sixty_four_shards_fit() {
-    let mut report = full(|_| MemberState::Committed);
-    let members = &mut report.slot.as_mut().unwrap().record.payload.inventory.members;
-    members.iter_mut().for_each(|member| member.shard = member.replica);
+    let mut report = full(|_| ReplicaState::Committed);
+    let replicas = &mut report.stored.as_mut().unwrap().record.payload.inventory.replicas;
+    replicas.iter_mut().for_each(|replica| replica.shard = replica.number);
     let status = shown(&ClusterPublicationStatus::default(), &report, 100);
     fits("shards", &status);
     assert_eq!(status.replicas[63].shard, Some(64));
@@ -117,9 +117,9 @@ fn sixty_four_shards_fit() {
 // proves: K29
 #[test]
 fn sixty_four_members_with_long_names_and_full_messages_fit() {
-    assert_eq!(ALL as usize, MEMBERS_MAX);
-    let foreign = |_| MemberState::Unknown(Mismatch { name: "ä".repeat(100), found: Found::NoGeneration });
-    let (waits, drifted) = (full(|_| MemberState::Committed), full(foreign));
+    assert_eq!(ALL as usize, REPLICAS_MAX);
+    let foreign = |_| ReplicaState::Unknown(Mismatch { name: "ä".repeat(100), found: Found::NoGeneration });
+    let (waits, drifted) = (full(|_| ReplicaState::Committed), full(foreign));
     for (what, report) in [("stuck", &waits), ("foreign", &drifted)] {
         let status = shown(&ClusterPublicationStatus::default(), report, 100);
         fits(what, &status);
@@ -164,17 +164,17 @@ fn thirty_two_checks_and_a_wide_change_fit_beside_them() {
     let change = crate::kubernetes::audit::change(&change, crate::kubernetes::room::Room::FULL);
     assert_eq!(change.added_columns.last().map(String::as_str), Some("and 485 more"));
     let old = ClusterPublicationStatus { change: Some(change), ..ClusterPublicationStatus::default() };
-    let report = full(|_| MemberState::Committed);
+    let report = full(|_| ReplicaState::Committed);
     let facts = Facts { extension: &extension, deleted: true, ..Facts::of(&report) };
     let status = project(&old, &facts, &Time(k8s_openapi::jiff::Timestamp::UNIX_EPOCH));
-    assert_eq!((status.checks.len(), status.replicas.len()), (32, MEMBERS_MAX));
+    assert_eq!((status.checks.len(), status.replicas.len()), (32, REPLICAS_MAX));
     fits("checks", &status);
 }
 
 // proves: K29
 #[test]
 fn what_is_left_out_of_a_list_is_counted() {
-    let status = shown(&ClusterPublicationStatus::default(), &full(|_| MemberState::Pending), 100);
+    let status = shown(&ClusterPublicationStatus::default(), &full(|_| ReplicaState::Pending), 100);
     for kind in ["Admitted", "ReplicasCommitted", "Ready"] {
         let said = &status.conditions.iter().find(|c| c.type_ == kind).unwrap().message;
         let (_, count) = said.rsplit_once("; and ").unwrap_or_else(|| panic!("{kind}: {said}"));
@@ -196,12 +196,12 @@ fn what_is_left_out_of_a_list_is_counted() {
 // proves: K29
 #[test]
 fn a_usual_cluster_is_told_in_full() {
-    let mut report = full(|_| MemberState::Committed);
-    let slot = report.slot.as_mut().unwrap();
-    slot.record.payload.inventory.members.truncate(3);
-    let members = slot.record.payload.inventory.members.clone();
-    report.states.retain(|server, _| members.iter().any(|m| m.server_uuid == *server));
-    report.stuck = Some(stuck(&members));
+    let mut report = full(|_| ReplicaState::Committed);
+    let stored = report.stored.as_mut().unwrap();
+    stored.record.payload.inventory.replicas.truncate(3);
+    let replicas = stored.record.payload.inventory.replicas.clone();
+    report.states.retain(|server, _| replicas.iter().any(|m| m.server_uuid == *server));
+    report.stuck = Some(stuck(&replicas));
     let status = shown(&ClusterPublicationStatus::default(), &report, 100);
     let hosts: Vec<&str> = status.replicas.iter().map(|r| r.host.as_str()).collect();
     assert_eq!(hosts, [host(1), host(2), host(3)]);
@@ -216,7 +216,7 @@ fn a_usual_cluster_is_told_in_full() {
 // proves: K29
 #[test]
 fn a_cluster_of_sixty_four_members_fits() {
-    let member = |n: u32| MemberStatus {
+    let replica = |n: u32| ClusterReplicaStatus {
         shard: Some(64),
         replica: n.into(),
         host: host(n),
@@ -237,7 +237,7 @@ fn a_cluster_of_sixty_four_members_fits() {
     .unwrap();
     let examined = Examined {
         observed: Observed {
-            members: (1..=ALL).map(member).collect(),
+            replicas: (1..=ALL).map(replica).collect(),
             inventory_digest: Some(build::inventory(ALL).digest().to_string()),
             warning: None,
         },
@@ -247,7 +247,7 @@ fn a_cluster_of_sixty_four_members_fits() {
     let finding = Finding::block(ErrorCode::IncompleteInventory, "B-5", "at length ".repeat(400));
     let status = cluster::project(&object, &examined, Some(&finding));
     fits("cluster", &status);
-    assert_eq!(status.members.iter().map(|m| m.replica).collect::<Vec<_>>(), (1..=64).collect::<Vec<_>>());
+    assert_eq!(status.replicas.iter().map(|m| m.replica).collect::<Vec<_>>(), (1..=64).collect::<Vec<_>>());
     object.status = Some(status.clone());
     assert_eq!(cluster::project(&object, &examined, Some(&finding)), status);
 }

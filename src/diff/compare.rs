@@ -12,7 +12,7 @@ use super::rules::plan::{Options, Plan, Way};
 use super::rules::sql::{Queries, Select};
 use super::side::{Partition, Side};
 use super::spool::{Listing, Spool};
-use crate::loader::Error::Refused;
+use crate::author::Error::Refused;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 

@@ -2,8 +2,8 @@
 
 use super::Result;
 use super::rules::table::{Storage, inner_names};
-use super::site::Site;
-use crate::loader::Error::Refused;
+use crate::author::Error::Refused;
+use crate::author::Site;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::identity::{RETIRED_INFIX, is_beside_target};

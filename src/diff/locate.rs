@@ -1,13 +1,12 @@
 //! Finds the servers that have a table, and chooses one for each shard.
 
 use super::Result;
-use super::cluster::{Cluster, Server};
 use super::rules::pair::Pair;
 use super::rules::table::{Column, Listed, Storage, Table, inner_names};
 use super::side::Side;
-use super::site::Site;
+use crate::author::Error::Refused;
+use crate::author::{Cluster, Server, Site};
 use crate::loader::Backlog;
-use crate::loader::Error::Refused;
 use crate::wait::Wait;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;

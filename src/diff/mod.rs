@@ -4,40 +4,33 @@
 //! the hashes up in 65,536 buckets. If all buckets agree, that one read is all. Otherwise a second read lists the hashes in the
 //! buckets that differ, and a third fetches the rows that only one side has. A difference counts only if both find it.
 //!
-//! `rules/` decides and writes the SQL. Of the files that ask servers, `site` is a login, `cluster` its servers, `locate` finds a
-//! table on them, `side` reads it, and `compare` orders the reads. `partition` compares a copy with its source, for `import`.
+//! `rules/` decides and writes the SQL. Of the files that ask servers, `locate` finds a table on them, `side` reads it, and `compare`
+//! orders the reads. `partition` compares a copy with its source, for `import`.
 
-mod cluster;
 mod compare;
 mod database;
 mod locate;
 mod partition;
 mod report;
 mod rules;
-mod settings;
 mod side;
-mod site;
 mod spool;
 
-pub(crate) use cluster::{Cluster, Server};
+use crate::author::{Result, Site};
 pub(crate) use database::left_out;
-pub(crate) use partition::{Likeness, Partitions, Readable};
+pub(crate) use partition::{Comparison, Partitions, Readable};
 pub(crate) use report::{Report, RowReport, SideReport, TableReport, Verdict};
 pub(crate) use rules::filter::Filter;
 pub(crate) use rules::pair::Pair;
 pub(crate) use rules::plan::Options;
-pub(crate) use rules::sql::SERVER;
 pub(crate) use rules::table::{Expiry, Listed, Storage, deleting, inner_names};
 pub(crate) use rules::text::{elements, has_outer, split};
-pub(crate) use site::{Reach, Site};
 
-use crate::loader::Error::{self, Refused};
+use crate::author::Error::{self, Refused};
 use locate::Located;
 use publication_protocol::sql::parse::TableName;
 use side::Side;
 use std::collections::BTreeSet;
-
-type Result<T> = std::result::Result<T, Error>;
 
 /// What is compared. Only the first two read the left site.
 #[derive(Debug, Clone, PartialEq, Eq)]

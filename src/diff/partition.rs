@@ -11,21 +11,23 @@ use super::rules::pairing::Balances;
 use super::rules::plan::{Options, Plan, Way};
 use super::rules::sql::{Queries, Select};
 use super::side::Side;
-use super::site::Site;
 use super::{Result, Subject, found};
-use crate::loader::Error::Refused;
+use crate::author::Error::Refused;
+use crate::author::Site;
 use publication_protocol::sql::parse::TableName;
 
 /// The answer to [`Queries::total`] has this many words before those of the unsure columns, and one after them.
 const FIXED_WORDS: usize = 6;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Likeness {
-    Same,
+pub(crate) enum Comparison {
+    Equal,
     /// All that can be told is equal. These columns seem to differ, but another order of merges would explain that.
     /// The list is empty if only the rounding of floats differs, what states hold beyond their results, or rows that expire
     /// within the hour.
-    Alike(Vec<String>),
+    EqualExcept {
+        columns: Vec<String>,
+    },
     Different,
 }
 
@@ -41,22 +43,25 @@ impl<'a> Partitions<'a> {
         Ok(Self { sides: sides.map(|it| it.0) })
     }
 
-    pub(crate) async fn compare(&self, id: &str) -> Result<Likeness> {
+    pub(crate) async fn compare(&self, id: &str) -> Result<Comparison> {
         let plan = self.plan(id)?;
         let unsure = Vec::from_iter(plan.columns.iter().filter(|it| it.way == Way::Unsure));
         let read = async |(side, queries): (&Side<'_>, Queries<'_>)| {
             row(side, queries.total(now_seconds(side) + CLOCK_SECONDS), FIXED_WORDS + unsure.len() + 1).await
         };
         let words = self.queries(&plan).at_once(read).await?;
-        let totals =
-            words.each().map(|it| Total { rows: it[2], hashes: it[4], floats: f64::from_bits(it[5]) });
+        let totals = words.each().map(|words| {
+            let [_server, _bucket, rows, _expired, hashes, floats] =
+                words.first_chunk().copied().unwrap_or_default();
+            Total { rows, hashes, floats: f64::from_bits(floats) }
+        });
         if !totals.left.agrees_with(&totals.right) || !self.hide_the_same(&plan).await? {
-            return Ok(Likeness::Different);
+            return Ok(Comparison::Different);
         }
         let Pair { left, right } = words.each().map(|it| &it[FIXED_WORDS..]);
         let differing = unsure.iter().zip(left.iter().zip(right)).filter(|(_, (left, right))| left != right);
         let differing = Vec::from_iter(differing.map(|(column, _)| column.name.clone()));
-        Ok(if left == right { Likeness::Same } else { Likeness::Alike(differing) })
+        Ok(if left == right { Comparison::Equal } else { Comparison::EqualExcept { columns: differing } })
     }
 
     /// Runs the whole of `diff`, which also tells the rounding of floats and signs out of turn from a difference.

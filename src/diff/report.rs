@@ -1,7 +1,7 @@
 //! What a comparison has found. `-o json` prints these types, so their fields are a promise.
 
 use super::rules::pair::Pair;
-use crate::loader::Error;
+use crate::author::Error;
 use serde::Serialize;
 use std::collections::BTreeMap;
 

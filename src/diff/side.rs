@@ -1,12 +1,10 @@
 //! One side of a comparison: a table on the servers that are read. It sends the queries, and reads the system tables around them.
 
 use super::Result;
-use super::cluster::{Cluster, Server};
-use super::rules::policies::hiding;
-use super::rules::sql::{SERVER, Select, qualified};
+use super::rules::sql::{Select, qualified};
 use super::rules::table::{Column, Merging, Storage, Table};
-use super::site::Site;
-use crate::loader::Error::{self, Refused, Unavailable};
+use crate::author::Error::{self, Refused, Unavailable};
+use crate::author::{Cluster, SERVER, Server, Site, hiding};
 use futures::TryFutureExt;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;

@@ -1,23 +1,23 @@
 //! The new database. It creates the schema and the working tables, gives these their names, and looks into the tables that they replace.
 
-use super::end::{End, Named, Objects};
+use super::endpoint::{Endpoint, Named, Objects};
+use super::lock::{ImportLock, kill};
 use super::report::{Report, State, TableReport};
 use super::rules::names;
 use super::rules::schema::Creation;
-use super::turn::{Turn, kill};
 use super::{Result, each, quiet};
-use crate::diff::Reach;
-use crate::loader::Error::Refused;
-use crate::loader::{Candidate, PLAIN_COLUMNS, Route, Session, Target, setting_to_allow};
+use crate::author::Error::Refused;
+use crate::author::{Reach, Session};
+use crate::loader::{Candidate, PLAIN_COLUMNS, Route, Target, setting_to_allow};
 use publication_protocol::sql::quoting::identifier;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
 pub(crate) struct Destination {
-    pub(super) end: End,
+    pub(super) endpoint: Endpoint,
     /// It is a table that does not exist, and so describes only the servers.
     pub(super) servers: Target,
-    pub(super) turn: Turn,
+    pub(super) lock: ImportLock,
 }
 
 impl Destination {
@@ -27,42 +27,42 @@ impl Destination {
             cluster_option: "--clickhouse-cluster",
             ..Reach::default()
         };
-        let end = End::connect(session, reach, database, "--url").await?;
-        if end.all.servers.iter().any(|it| it.shard > 1) {
+        let endpoint = Endpoint::connect(session, reach, database, "--url").await?;
+        if endpoint.all.servers.iter().any(|it| it.shard > 1) {
             return Err(Refused(format!(
                 "the new cluster {} has several shards. Import into a cluster of one shard, and then add the others with the same tables. \
                  Give each table a Distributed table, and run `rebalance` for it",
                 servers.cluster
             )));
         }
-        if !end.has_database(&end.all).await? {
+        if !endpoint.has_database(&endpoint.all).await? {
             return Err(Refused(format!(
                 "the new cluster has no database {database} on some server, or your login has no grant on it. Run CREATE DATABASE IF NOT EXISTS {}{}",
                 identifier(database),
                 servers.on_cluster()
             )));
         }
-        Ok(Self { end, servers, turn: Turn::new(database) })
+        Ok(Self { endpoint, servers, lock: ImportLock::new(database) })
     }
 
     /// Shows other runs that this one is alive, until it is dropped.
     pub(crate) async fn hold(&self) -> Infallible {
-        self.turn.hold(&self.end).await
+        self.lock.hold(&self.endpoint).await
     }
 
     /// Call it while [`Self::hold`] runs, and before anything is changed.
     pub(crate) async fn take_turn(&self, tell: &dyn Fn(&str)) -> Result<()> {
-        self.turn.take(&self.end, tell).await
+        self.lock.take(&self.endpoint, tell).await
     }
 
     /// Ends this run's queries, which would otherwise outlive the command.
     pub(crate) async fn stop(&self) {
-        kill(&self.end, &self.turn.of_own()).await;
+        kill(&self.endpoint, &self.lock.of_own()).await;
     }
 
     /// Makes working tables of an import's candidates again, apart from those that a publication may still take.
     pub(crate) async fn take_back_candidates(&self, submitted: &BTreeSet<String>) -> Result<()> {
-        let objects = self.end.objects().await?;
+        let objects = self.endpoint.objects().await?;
         // A replica that has swapped has its old table under that name.
         let is_swapped = |name: &str| {
             objects.everywhere().any(|it| it.name == name && names::of_candidate(name, &it.uuid).is_none())
@@ -72,7 +72,7 @@ impl Destination {
             free.filter_map(|it| Some((&it.name, names::of_candidate(&it.name, &it.uuid)?))),
         );
         let taken_back = each(free, async |(candidate, table)| {
-            objects.check_is_even(&self.end.database, candidate)?;
+            objects.check_is_even(&self.endpoint.database, candidate)?;
             match objects.get(&names::working(table)) {
                 Some(_) => self.drop_table(candidate).await,
                 None => self.rename(candidate, &names::working(table)).await,
@@ -83,7 +83,7 @@ impl Destination {
 
     /// Drops the working tables of the database, or that of only this table.
     pub(crate) async fn cancel(&self, only: Option<&str>, report: &mut Report) -> Result<()> {
-        let objects = self.end.objects().await?;
+        let objects = self.endpoint.objects().await?;
         let mut tables =
             BTreeSet::from_iter(objects.everywhere().filter_map(|it| names::of_working(&it.name)));
         tables.retain(|it| only.is_none_or(|only| only == *it));
@@ -100,9 +100,9 @@ impl Destination {
     pub(crate) async fn late_rows(&self, old_tables: &BTreeMap<String, String>) -> Result<Vec<String>> {
         let select = format!(
             "SELECT DISTINCT table AS name FROM (SELECT table FROM system.parts WHERE active AND rows > 0 AND {})",
-            self.end.among(old_tables.keys())
+            self.endpoint.among(old_tables.keys())
         );
-        let found = self.end.all.ask::<Named>(&select).await?;
+        let found = self.endpoint.all.ask::<Named>(&select).await?;
         let with_rows = BTreeSet::from_iter(found.values().flatten().map(|it| &it.name));
         let errors = old_tables.iter().filter(|(old, _)| with_rows.contains(old)).map(|(old, table)| {
             let (old, kept) = (self.servers.sibling(old), self.servers.sibling(&format!("{table}_late")));
@@ -118,12 +118,12 @@ impl Destination {
 
     /// Drops the old tables that are still empty, and that no write can still reach. Gives an error for each of the others.
     pub(crate) async fn drop_old_tables(&self, old_tables: &BTreeMap<String, String>) -> Result<Vec<String>> {
-        let objects = self.end.objects().await?;
+        let objects = self.endpoint.objects().await?;
         let present = old_tables.iter().filter(|(old, _)| objects.everywhere().any(|it| it.name == **old));
         // An INSERT that began before the swap can still commit, so each table is looked at right before its DROP.
         let dropped = each(present, async |(old, table)| -> Result<_> {
-            let inlets = objects.inlets(&self.end.database, &BTreeSet::from([table.clone()]));
-            if let Some(write) = quiet::writes(&self.end, &inlets).await?.pop_first() {
+            let inlets = objects.inlets(&self.endpoint.database, &BTreeSet::from([table.clone()]));
+            if let Some(write) = quiet::writes(&self.endpoint, &inlets).await?.pop_first() {
                 return Ok(vec![format!(
                     "{table} was published, but on the new cluster {write}. That write may fail, or go to the old table {old}, which is kept. \
                      Stop what writes there, and run the command again"
@@ -139,13 +139,14 @@ impl Destination {
     }
 
     pub(super) async fn target(&self, table: &str) -> Result<Target> {
-        Target::read(self.end.session(), Some(&self.servers.cluster), &self.end.database, table).await
+        Target::read(self.endpoint.session(), Some(&self.servers.cluster), &self.endpoint.database, table)
+            .await
     }
 
     pub(super) async fn create(&self, creation: &Creation) -> Result<()> {
         let (created, statement) = match creation {
             Creation::Table { name, definition } => {
-                let table = Candidate::new(self.end.session(), &self.servers, &Route::Local, name);
+                let table = Candidate::new(self.endpoint.session(), &self.servers, &Route::Local, name);
                 let statement = format!(
                     "CREATE TABLE {}{} {definition}",
                     self.servers.sibling(name),
@@ -176,7 +177,9 @@ impl Destination {
             let settings = Vec::from_iter(
                 PLAIN_COLUMNS.iter().copied().chain(allowed.iter().map(|it| (it.as_str(), "1"))),
             );
-            let Err(error) = self.end.session().execute(statement, &settings).await else { return Ok(()) };
+            let Err(error) = self.endpoint.session().execute(statement, &settings).await else {
+                return Ok(());
+            };
             match setting_to_allow(&error).filter(|name| allowed.iter().all(|it| it != name)) {
                 Some(name) => allowed.push(name.to_owned()),
                 None => return Err(error),
@@ -193,13 +196,13 @@ impl Destination {
     ) -> Result<()> {
         let working = names::working(table);
         if objects.everywhere().any(|it| it.name == working) {
-            objects.check_is_even(&self.end.database, &working)?;
-            if target.is_copied_by(self.end.session(), &working).await? {
+            objects.check_is_even(&self.endpoint.database, &working)?;
+            if target.is_copied_by(self.endpoint.session(), &working).await? {
                 return Ok(());
             }
             self.drop_table(&working).await?;
         }
-        Candidate::new(self.end.session(), target, &Route::Local, &working).create().await
+        Candidate::new(self.endpoint.session(), target, &Route::Local, &working).create().await
     }
 
     pub(super) async fn rename(&self, from: &str, to: &str) -> Result<()> {
@@ -209,7 +212,7 @@ impl Destination {
             self.servers.sibling(to),
             self.servers.on_cluster()
         );
-        self.end
+        self.endpoint
             .session()
             .execute(&sql, &[])
             .await
@@ -217,6 +220,6 @@ impl Destination {
     }
 
     pub(super) async fn drop_table(&self, table: &str) -> Result<()> {
-        Candidate::new(self.end.session(), &self.servers, &Route::Local, table).drop_table(table).await
+        Candidate::new(self.endpoint.session(), &self.servers, &Route::Local, table).drop_table(table).await
     }
 }

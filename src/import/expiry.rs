@@ -4,7 +4,7 @@
 //! The copy gets new deadlines, so it would delete them, and the comparison leaves them out.
 
 use super::Result;
-use super::end::End;
+use super::endpoint::Endpoint;
 use super::rules::fit::Column;
 use super::rules::object::Object;
 use super::rules::ttl::Ttl;
@@ -36,7 +36,7 @@ struct StoredDeadline {
     seconds: i64,
 }
 
-pub(super) async fn expired(source: &End, table: &Object, columns: &[&Column]) -> Result<Expired> {
+pub(super) async fn expired(source: &Endpoint, table: &Object, columns: &[&Column]) -> Result<Expired> {
     let ttls = Ttl::all(table);
     if ttls.is_empty() {
         return Ok(Expired::default());
@@ -67,11 +67,11 @@ pub(super) async fn expired(source: &End, table: &Object, columns: &[&Column]) -
     Ok(expired)
 }
 
-async fn stored(source: &End, table: &Object, ttl: &Ttl) -> Result<Vec<StoredDeadline>> {
+async fn stored(source: &Endpoint, table: &Object, ttl: &Ttl) -> Result<Vec<StoredDeadline>> {
     source.ask(&ttl.stored_deadlines(&source.among([&table.name]))).await
 }
 
-fn scan(source: &End, table: &Object, ttls: &[Ttl], columns: &[&Column]) -> String {
+fn scan(source: &Endpoint, table: &Object, ttls: &[Ttl], columns: &[&Column]) -> String {
     let each = |item: &dyn Fn(&Ttl) -> String| Vec::from_iter(ttls.iter().map(item)).join(", ");
     let deletes_row = String::from_iter(
         ttls.iter().filter(|it| it.column.is_none()).map(|it| format!(" OR {}", it.is_due(columns))),

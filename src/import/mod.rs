@@ -4,13 +4,14 @@
 //! state. A *pass* notes each partition's parts on both sides, its *mark*. It then compares the partitions whose marks have changed,
 //! and copies those that differ. In the end each working table becomes a candidate, which the command publishes.
 //!
-//! `rules/` decides. Of the files that ask servers, `end` is what `source` and `destination` share, `survey` refuses before anything
-//! changes, `table` copies and compares, `quiet` waits for the source's last rows, and `turn` keeps two runs apart. `expiry`, `policies`
+//! `rules/` decides. Of the files that ask servers, `endpoint` is what `source` and `destination` share, `survey` refuses before anything
+//! changes, `table` copies and compares, `quiet` waits for the source's last rows, and `lock` keeps two runs apart. `expiry`, `policies`
 //! and `settings` serve the survey.
 
 mod destination;
-mod end;
+mod endpoint;
 mod expiry;
+mod lock;
 mod policies;
 mod progress;
 mod quiet;
@@ -20,7 +21,6 @@ mod settings;
 mod source;
 mod survey;
 mod table;
-mod turn;
 
 pub(crate) use destination::Destination;
 pub(crate) use progress::Progress;
@@ -30,8 +30,8 @@ pub(crate) use rules::risk::Risk;
 pub(crate) use rules::schema::Scope;
 pub(crate) use source::Origin;
 
+use crate::author::Error::{self, Refused};
 use crate::diff::Pair;
-use crate::loader::Error::{self, Refused};
 use crate::loader::Target;
 use futures::{StreamExt, TryStreamExt};
 use rules::names;
@@ -58,7 +58,7 @@ pub(crate) async fn each<T, U, E>(
 }
 
 /// What the user has asked for.
-pub(crate) struct Wish {
+pub(crate) struct ImportOptions {
     pub origin: Origin,
     pub scope: Scope,
     pub accepted: Vec<Risk>,
@@ -93,12 +93,12 @@ pub(crate) struct Import<'a> {
 
 impl<'a> Import<'a> {
     pub(crate) async fn connect(
-        wish: Wish,
+        options: ImportOptions,
         destination: &'a Destination,
         progress: &'a Progress,
     ) -> Result<Self> {
-        let Wish { origin, scope, accepted, with_values } = wish;
-        let source = Source::connect(origin, &destination.end).await?;
+        let ImportOptions { origin, scope, accepted, with_values } = options;
+        let source = Source::connect(origin, &destination.endpoint).await?;
         let shared = Shared { source, destination, progress, with_values, is_quiet: false };
         Ok(Self { shared, scope, accepted, surveyed: Vec::new(), creations: Vec::new(), tables: Vec::new() })
     }
@@ -122,7 +122,7 @@ impl<'a> Import<'a> {
             destination.create(creation).await?;
             report.created.push(creation.name().to_owned());
         }
-        let objects = destination.end.objects().await?;
+        let objects = destination.endpoint.objects().await?;
         let prepare = async |table: &mut Table| {
             let target = match table.target.take() {
                 Some(target) => target,
@@ -135,8 +135,8 @@ impl<'a> Import<'a> {
         each(self.tables.iter_mut().filter(|it| !it.is_live()), prepare).await?;
         // An earlier run may have written to another replica.
         destination
-            .end
-            .fetched(&destination.end.own, self.tables.iter().map(|it| &it.copy), Duration::MAX)
+            .endpoint
+            .fetched(&destination.endpoint.own, self.tables.iter().map(|it| &it.copy), Duration::MAX)
             .await
             .map(drop)
     }
@@ -159,13 +159,13 @@ impl<'a> Import<'a> {
 
     /// Waits until every new replica has fetched the copies.
     pub(crate) async fn replicate(&self) -> Result<()> {
-        let new = &self.shared.destination.end;
+        let new = &self.shared.destination.endpoint;
         new.fetched(&new.all, self.tables.iter().map(|it| &it.copy), Duration::MAX).await.map(drop)
     }
 
     /// Call it when the writers have stopped. It waits for their last rows, and copies them.
     pub(crate) async fn copy_the_rest(&mut self, limit: Duration, tell: &dyn Fn(&str)) -> Result<()> {
-        quiet::wait(&self.shared.source.end, &self.names(), limit, tell).await?;
+        quiet::wait(&self.shared.source.endpoint, &self.names(), limit, tell).await?;
         self.shared.is_quiet = true;
         self.tables.iter_mut().for_each(Table::begin_pause);
         self.catch_up().await?;
@@ -176,11 +176,11 @@ impl<'a> Import<'a> {
     pub(crate) async fn name_candidates(&mut self) -> Result<()> {
         let destination = self.shared.destination;
         self.pass(|_| None).await?;
-        let (objects, replaced) = (destination.end.objects().await?, &self.scope.replaced);
+        let (objects, replaced) = (destination.endpoint.objects().await?, &self.scope.replaced);
         let names =
             BTreeSet::from_iter(self.tables.iter().filter(|it| !it.is_live()).map(|it| it.name().clone()));
-        let inlets = objects.inlets(&destination.end.database, &names);
-        if let Some(write) = quiet::writes(&destination.end, &inlets).await?.pop_first() {
+        let inlets = objects.inlets(&destination.endpoint.database, &names);
+        if let Some(write) = quiet::writes(&destination.endpoint, &inlets).await?.pop_first() {
             return Err(Refused(format!(
                 "on the new cluster, {write}. Nothing was published. Stop what writes there, and run the command again"
             )));
@@ -240,13 +240,18 @@ impl<'a> Import<'a> {
     /// Gives the tables that are no longer known to equal the source. It copies nothing.
     pub(crate) async fn look(&mut self) -> Result<BTreeSet<String>> {
         let (source, destination) = (&self.shared.source, self.shared.destination);
-        quiet::wait(&source.end, &self.names(), LOOK_WAIT, &|_| {}).await?;
-        if let Some(why) = source.separate_copies(&source.end.objects().await?, &self.scope).await?.pop() {
+        quiet::wait(&source.endpoint, &self.names(), LOOK_WAIT, &|_| {}).await?;
+        if let Some(why) = source.separate_copies(&source.endpoint.objects().await?, &self.scope).await?.pop()
+        {
             return Err(Refused(why));
         }
         // An INSERT follows its table through a RENAME, and the operator finds writers by name.
-        if let Some(id) =
-            destination.turn.others(&destination.end).await?.into_iter().find(|it| it.ends_with(turn::COPY))
+        if let Some(id) = destination
+            .lock
+            .others(&destination.endpoint)
+            .await?
+            .into_iter()
+            .find(|it| it.ends_with(lock::COPY))
         {
             return Err(Refused(format!(
                 "another import writes to the working tables, with the query id {id}. Let only one run"
@@ -282,8 +287,8 @@ impl<'a> Import<'a> {
         let sources = Vec::from_iter(self.tables.iter().map(Table::name));
         let copies = Vec::from_iter(self.tables.iter().map(|it| &it.copy));
         let (mut sources, mut copies) = futures::try_join!(
-            shared.source.end.marks(&sources, None, is_open),
-            shared.destination.end.marks(&copies, None, |_| false)
+            shared.source.endpoint.marks(&sources, None, is_open),
+            shared.destination.endpoint.marks(&copies, None, |_| false)
         )?;
         let mut work = Vec::new();
         for table in &mut self.tables {
@@ -304,7 +309,7 @@ impl<'a> Import<'a> {
 
     /// Fails if the source has another schema than in the survey. A queue or a view may vanish, because that is how it is stopped.
     async fn check_schema(&self) -> Result<()> {
-        let now = self.shared.source.end.objects().await?.own;
+        let now = self.shared.source.endpoint.objects().await?.own;
         let lacks = |all: &[Object], object: &Object| {
             all.iter().all(|it| it.name != object.name || !it.is_like(object))
         };

@@ -1,9 +1,9 @@
 //! Finds the row policies of the source that the new cluster lacks. An import moves none.
 
 use super::Result;
-use super::end::End;
+use super::endpoint::Endpoint;
 use super::rules::object::Object;
-use crate::loader::Error::Refused;
+use crate::author::Error::Refused;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +22,7 @@ impl Policy {
 }
 
 /// Gives a refusal for each policy on these objects that has no namesake on some new server.
-pub(super) async fn missing(source: &End, new: &End, objects: &[&Object]) -> Result<Vec<String>> {
+pub(super) async fn missing(source: &Endpoint, new: &Endpoint, objects: &[&Object]) -> Result<Vec<String>> {
     let cannot_tell = |side: &str, why: String| {
         Ok(vec![format!(
             "cannot tell whether the new cluster has the source's row policies, because those of {side} cannot be read: {why}\n\
@@ -56,9 +56,10 @@ pub(super) async fn missing(source: &End, new: &End, objects: &[&Object]) -> Res
     Ok(old.iter().filter_map(refusal).collect())
 }
 
-async fn policies(end: &End) -> Result<BTreeMap<u64, Vec<Policy>>> {
-    let database = literal(&end.database);
-    end.all
+async fn policies(endpoint: &Endpoint) -> Result<BTreeMap<u64, Vec<Policy>>> {
+    let database = literal(&endpoint.database);
+    endpoint
+        .all
         .ask(&format!(
             "SELECT short_name AS name, table FROM system.row_policies WHERE database = {database}"
         ))

@@ -51,9 +51,9 @@ impl Progress {
         }
         let select = format!(
             "SELECT Settings['log_comment'] AS table, read_rows FROM system.processes WHERE {}",
-            destination.turn.of_own()
+            destination.lock.of_own()
         );
-        let running = destination.end.ask::<Running>(&select).await.unwrap_or_default();
+        let running = destination.endpoint.ask::<Running>(&select).await.unwrap_or_default();
         let mut tables = self.tables.borrow().clone();
         for Running { table, read_rows } in running {
             tables.entry(table).and_modify(|it| it.done = it.all.min(it.done + read_rows / 3 * 2));

@@ -1,18 +1,19 @@
 //! Finds the rows that are still on their way into tables, on any replica, and waits for those of the source.
 
 use super::Result;
-use super::end::{End, Named, POLL_MS};
+use super::endpoint::{Endpoint, Named, POLL_MS};
 use super::rules::object::Object;
 use super::rules::writers::{Statement, how_to_stop};
-use crate::loader::Error::Refused;
+use crate::author::Error::Refused;
 use crate::wait::Wait;
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::quoting::literal;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Returns once the server of the URL has every row of these tables, and nothing more is coming. It does not wait for merges.
 pub(super) async fn wait(
-    source: &End,
+    source: &Endpoint,
     tables: &BTreeSet<String>,
     limit: Duration,
     tell: &dyn Fn(&str),
@@ -52,7 +53,7 @@ pub(super) async fn wait(
 }
 
 /// Says what is on its way.
-pub(super) async fn pending(source: &End, tables: &BTreeSet<String>) -> Result<BTreeSet<String>> {
+pub(super) async fn pending(source: &Endpoint, tables: &BTreeSet<String>) -> Result<BTreeSet<String>> {
     let (objects, database) = (source.objects().await?, &source.database);
     let inlets = objects.inlets(database, tables);
     let among = source.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
@@ -61,7 +62,7 @@ pub(super) async fn pending(source: &End, tables: &BTreeSet<String>) -> Result<B
     };
     let mut pending = writes(source, &inlets).await?;
     let mut places = vec![("mutations WHERE NOT is_done AND", "has an unfinished mutation")];
-    if inlets.iter().any(|it| it.engine == "Distributed") {
+    if inlets.iter().any(|it| it.engine.is_distributed()) {
         places.push((
             "distribution_queue WHERE data_files > 0 AND",
             "has rows in its queue, which SYSTEM FLUSH DISTRIBUTED sends",
@@ -71,7 +72,7 @@ pub(super) async fn pending(source: &End, tables: &BTreeSet<String>) -> Result<B
         let found = names(format!("SELECT DISTINCT table AS name FROM system.{place} {among}")).await?;
         pending.extend(found.iter().map(|name| format!("{name} {what}")));
     }
-    let buffers = inlets.iter().filter(|it| it.engine == "Buffer" && it.stored_bytes > 0);
+    let buffers = inlets.iter().filter(|it| it.engine.is_buffer() && it.stored_bytes > 0);
     pending.extend(
         buffers.map(|it| format!("{} has rows in its buffer, which OPTIMIZE TABLE writes out", it.name)),
     );
@@ -86,14 +87,14 @@ pub(super) async fn pending(source: &End, tables: &BTreeSet<String>) -> Result<B
 }
 
 /// Says which writes to these objects have begun, and not ended.
-pub(super) async fn writes(end: &End, inlets: &[&Object]) -> Result<BTreeSet<String>> {
-    let among = end.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
+pub(super) async fn writes(endpoint: &Endpoint, inlets: &[&Object]) -> Result<BTreeSet<String>> {
+    let among = endpoint.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
     // An asynchronous insert leaves its queue to become a statement, so the queue is read first.
     let select = format!("SELECT DISTINCT table AS name FROM system.asynchronous_inserts WHERE {among}");
-    let queued = end.all.ask::<Named>(&select).await?.into_values().flatten();
+    let queued = endpoint.all.ask::<Named>(&select).await?.into_values().flatten();
     let mut writes = BTreeSet::from_iter(queued.map(|it| format!("{} has asynchronous inserts", it.name)));
-    for statement in end.all.ask::<Statement>(Statement::SELECT).await?.values().flatten() {
-        let named = inlets.iter().find(|it| statement.names(&end.database, &it.name));
+    for statement in endpoint.all.ask::<Statement>(Statement::SELECT).await?.values().flatten() {
+        let named = inlets.iter().find(|it| statement.names(&endpoint.database, &it.name));
         writes.extend(named.map(|it| format!("the query {} writes to {}", statement.query_id, it.name)));
     }
     Ok(writes)

@@ -1,9 +1,9 @@
 //! Reads, on both ends, the settings that decide what a definition means.
 
 use super::Result;
-use super::end::End;
-use crate::diff::SERVER;
-use crate::loader::Error::Unavailable;
+use super::endpoint::Endpoint;
+use crate::author::Error::Unavailable;
+use crate::author::{SERVER, on_each_replica};
 use publication_protocol::admission::preflight::server_settings::{
     Difference, SESSION_ZONE, Settings, of_profiles,
 };
@@ -23,7 +23,7 @@ struct Setting {
 }
 
 /// Compares the source, which comes first, with each new server.
-pub(super) async fn differences(source: &End, new: &End) -> Result<Vec<Difference>> {
+pub(super) async fn differences(source: &Endpoint, new: &Endpoint) -> Result<Vec<Difference>> {
     let names = Vec::from_iter(of_profiles().chain([SESSION_ZONE, COMPATIBILITY]));
     let select = format!(
         "SELECT toString({SERVER}) AS server, name, if(name = '{SESSION_ZONE}', timezone(), value) AS value, \
@@ -41,7 +41,7 @@ pub(super) async fn differences(source: &End, new: &End) -> Result<Vec<Differenc
     if let Some(cluster) = new.all.name.as_ref().filter(|_| new.all.servers.len() > 1) {
         // A server passes on what its own profile has set, which would hide that another replica lacks it.
         let resets = own.iter().filter(|it| it.can_be_reset).map(|it| format!(", {} = DEFAULT", it.name));
-        let select = format!("SELECT * FROM clusterAllReplicas({}, view({select}))", literal(cluster));
+        let select = on_each_replica(cluster, &select);
         others = new.read(&select, &(unpinned(&new.all.settings) + &String::from_iter(resets))).await?;
     }
     let of = |rows: &[Setting], server: u64| {

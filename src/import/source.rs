@@ -1,13 +1,12 @@
 //! The old database. It is only read: by the command over HTTP, and by a new server over the native protocol.
 
 use super::Result;
-use super::end::{End, Named, Objects, reached};
+use super::endpoint::{Endpoint, Named, Objects, reached};
 use super::rules::address::{Address, Host, Ports};
 use super::rules::object::Object;
 use super::rules::schema::Scope;
-use crate::diff::Reach;
-use crate::loader::Error::{self, Refused};
-use crate::loader::Session;
+use crate::author::Error::{self, Refused};
+use crate::author::{Reach, Session};
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::identity::is_beside_target;
 use serde::Deserialize;
@@ -27,7 +26,7 @@ pub(crate) struct Origin {
 }
 
 pub(super) struct Source {
-    pub end: End,
+    pub endpoint: Endpoint,
     pub address: Address,
     /// It is the new server, whose statements can name the source's login.
     pub puller: Session,
@@ -37,28 +36,31 @@ pub(super) struct Source {
 
 impl Source {
     /// Refuses a source that cannot be imported into `new` at all.
-    pub(super) async fn connect(origin: Origin, new: &End) -> Result<Self> {
+    pub(super) async fn connect(origin: Origin, new: &Endpoint) -> Result<Self> {
         let reach = Reach {
             cluster: origin.cluster,
             cluster_option: "--from-clickhouse-cluster",
             ..Reach::default()
         };
-        let end = End::connect(origin.session, reach, &origin.database, "--from-url").await?;
-        check_beside(&end, new)?;
-        if !end.has_database(&end.own).await? {
+        let endpoint = Endpoint::connect(origin.session, reach, &origin.database, "--from-url").await?;
+        check_beside(&endpoint, new)?;
+        if !endpoint.has_database(&endpoint.own).await? {
             return Err(Refused(format!(
                 "the source has no database {}, or your login has no grant on it. If it has another name there, pass --from-database",
-                end.database
+                endpoint.database
             )));
         }
-        let ports =
-            Ports { plain: port(&end, "tcp_port").await?, secure: port(&end, "tcp_port_secure").await? };
+        let ports = Ports {
+            plain: port(&endpoint, "tcp_port").await?,
+            secure: port(&endpoint, "tcp_port_secure").await?,
+        };
         let known = BTreeSet::from_iter(new.own.settings.split(", "));
         let source = Self {
             address: origin.host.address(ports, origin.is_secure).map_err(Refused)?,
-            puller: new.session().with_login_of(end.session()),
-            settings: Vec::from_iter(end.own.settings.split(", ").filter(|it| known.contains(it))).join(", "),
-            end,
+            puller: new.session().with_login_of(endpoint.session()),
+            settings: Vec::from_iter(endpoint.own.settings.split(", ").filter(|it| known.contains(it)))
+                .join(", "),
+            endpoint,
         };
         source.check_address().await?;
         Ok(source)
@@ -70,7 +72,7 @@ impl Source {
     }
 
     pub(super) fn warning(&self) -> Option<String> {
-        (self.end.version[..] < OLDEST_TESTED[..])
+        (self.endpoint.version[..] < OLDEST_TESTED[..])
             .then(|| "the source is older than ClickHouse 24.8, and was never tested. Each partition is compared all the same".to_owned())
     }
 
@@ -81,15 +83,15 @@ impl Source {
             statement: String,
         }
         let mut detached = Vec::new();
-        if self.end.version[..] < OLDEST_TESTED[..] {
+        if self.endpoint.version[..] < OLDEST_TESTED[..] {
             return Ok(detached);
         }
-        let (database, settings) = (&self.end.database, &self.end.own.settings);
+        let (database, settings) = (&self.endpoint.database, &self.endpoint.own.settings);
         let select = format!(
             "SELECT table AS name FROM system.detached_tables WHERE database = {}",
             literal(database)
         );
-        let names = self.end.names(&select).await?;
+        let names = self.endpoint.names(&select).await?;
         let is_attached = |name: &str| attached.get(name).is_some();
         for name in names.into_iter().filter(|it| !is_attached(it) && !is_beside_target(it, is_attached)) {
             let show = format!(
@@ -97,7 +99,7 @@ impl Source {
                 identifier(database),
                 identifier(&name)
             );
-            match self.end.session().rows::<Shown>(&show, &[]).await {
+            match self.endpoint.session().rows::<Shown>(&show, &[]).await {
                 Err(Refused(why)) if NO_SUCH_TABLE.iter().any(|code| why.contains(code)) => {}
                 shown => detached.extend(shown?.pop().map(|it| Object::detached(name, it.statement))),
             }
@@ -112,7 +114,7 @@ impl Source {
             reached(&self.puller, &self.remote("system", "merge_tree_settings"), &self.settings).await;
         if let Err(error) = &servers {
             // If both servers answer the command itself, a repeat will not help.
-            self.end.has_database(&self.end.own).await?;
+            self.endpoint.has_database(&self.endpoint.own).await?;
             self.puller.execute("SELECT 1", &[]).await?;
             let cause = Vec::from_iter(
                 error.to_string().lines().filter(|it| !it.is_empty()).take(2).map(str::to_owned),
@@ -123,7 +125,7 @@ impl Source {
                 cause.trim_end_matches(" Log:")
             )));
         }
-        if servers? == BTreeSet::from([self.end.server().id.to_string()]) {
+        if servers? == BTreeSet::from([self.endpoint.server().id.to_string()]) {
             return Ok(());
         }
         Err(Refused(format!("{address} does not always lead to the same server as --from-url. {advice}")))
@@ -139,11 +141,11 @@ impl Source {
         }
         let select = format!(
             "SELECT table, zookeeper_path AS keeper_path, active_replicas FROM system.replicas WHERE database = {}",
-            literal(&self.end.database)
+            literal(&self.endpoint.database)
         );
-        let replicas = self.end.all.ask::<Replica>(&select).await?;
+        let replicas = self.endpoint.all.ask::<Replica>(&select).await?;
         let of = |server: u64, table: &str| replicas.get(&server)?.iter().find(|it| it.table == table);
-        let (own, mut refusals) = (self.end.server().id, Vec::new());
+        let (own, mut refusals) = (self.endpoint.server().id, Vec::new());
         for (server, others) in &objects.others {
             let has_rows =
                 others.iter().filter(|it| it.is_merge_tree() && it.stored_rows > 0 && scope.includes(it));
@@ -155,7 +157,7 @@ impl Source {
                     refusals.push(format!(
                         "{name} has a separate copy with rows on {}, which would be left behind. Insert the rows that the server of \
                          --from-url lacks there, and empty the other copy. Or pass --skip {name}",
-                        self.end.address_of(*server)
+                        self.endpoint.address_of(*server)
                     ));
                 }
             }
@@ -174,7 +176,7 @@ impl Source {
     }
 }
 
-fn check_beside(source: &End, new: &End) -> Result<()> {
+fn check_beside(source: &Endpoint, new: &Endpoint) -> Result<()> {
     if source.all.servers.iter().any(|it| it.shard > 1) {
         return Err(Refused(
             "the source has several shards, and an import takes one. Gather the rows in a database of one shard first. Name it with \
@@ -197,8 +199,8 @@ fn check_beside(source: &End, new: &End) -> Result<()> {
 }
 
 /// The server refuses to name a port that it does not have.
-async fn port(end: &End, setting: &str) -> Result<Option<u16>> {
-    match end.ask::<Named>(&format!("SELECT toString(getServerPort('{setting}')) AS name")).await {
+async fn port(endpoint: &Endpoint, setting: &str) -> Result<Option<u16>> {
+    match endpoint.ask::<Named>(&format!("SELECT toString(getServerPort('{setting}')) AS name")).await {
         Ok(rows) => Ok(rows.first().and_then(|it| it.name.parse().ok())),
         Err(Error::Refused(_)) => Ok(None),
         Err(error) => Err(error),

@@ -1,6 +1,6 @@
 //! Finds, without changing anything, what an import would do and whatever would make it fail.
 
-use super::end::Objects;
+use super::endpoint::Objects;
 use super::report::{Report, State};
 use super::rules::drift::Drift;
 use super::rules::fit::{Column, differences, lookups};
@@ -11,8 +11,8 @@ use super::rules::schema::{Creation, Schema};
 use super::rules::writers::{how_to_stop, inlets};
 use super::table::{Mode, Table};
 use super::{Import, Result, each, expiry, policies, quiet, settings};
+use crate::author::Error::Refused;
 use crate::diff::Readable;
-use crate::loader::Error::Refused;
 use crate::presentation::text::size;
 use publication_protocol::rebuild::candidate::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::sql::lexer::has_name;
@@ -29,26 +29,28 @@ const ROOM_FACTOR: f64 = 1.2;
 impl Import<'_> {
     /// Gives the report an error for each refusal. `published` are the digests of the sources from which tables were published.
     pub(crate) async fn survey(&mut self, published: &BTreeSet<String>, report: &mut Report) -> Result<()> {
-        let (source, new) = (&self.shared.source, &self.shared.destination.end);
-        let (old, present) = (source.end.objects().await?, new.objects().await?);
+        let (source, new) = (&self.shared.source, &self.shared.destination.endpoint);
+        let (old, present) = (source.endpoint.objects().await?, new.objects().await?);
         let mut objects = old.own.clone();
         if self.scope.table.is_none() {
-            source.end.site.check_sees_all_of(&source.end.database).await?;
+            source.endpoint.site.check_sees_all_of(&source.endpoint.database).await?;
             objects.extend(source.detached(&old).await?);
         }
-        let columns = [source.end.columns().await?, new.columns().await?];
+        let columns = [source.endpoint.columns().await?, new.columns().await?];
         let schema = self.schema(&objects, &columns[0], &present).await?;
         let plan = schema.plan(&self.scope);
         let is_moved =
             |it: &&Object| self.scope.includes(it) || plan.by_hand.iter().any(|left| left.name == it.name);
         let moved = Vec::from_iter(objects.iter().filter(is_moved));
-        report.errors.extend(schema.other_meanings(&moved, &settings::differences(&source.end, new).await?));
+        report
+            .errors
+            .extend(schema.other_meanings(&moved, &settings::differences(&source.endpoint, new).await?));
         if !self.accepted.contains(&Risk::ChangedColumns) {
             let defaults = plan.copied.iter().flat_map(|it| schema.other_defaults(&it.name, &columns[1]));
             report.errors.extend(self.confirmed(defaults).await?);
         }
         if !self.accepted.contains(&Risk::ExposedRows) {
-            report.errors.extend(policies::missing(&source.end, new, &moved).await?);
+            report.errors.extend(policies::missing(&source.endpoint, new, &moved).await?);
         }
         report.errors.extend(plan.refusals);
         report.errors.extend(self.confirmed(plan.redefined).await?);
@@ -83,7 +85,7 @@ impl Import<'_> {
         }
         // This also shows whether the logins may see what `--finish` has to wait for.
         let looks = [
-            ("the source", quiet::pending(&source.end, &self.names()).await),
+            ("the source", quiet::pending(&source.endpoint, &self.names()).await),
             ("the new cluster", quiet::writes(new, &[]).await),
         ];
         for (side, look) in looks {
@@ -93,7 +95,7 @@ impl Import<'_> {
             }
         }
         let writers =
-            inlets(&old.own, &source.end.database, &self.names()).into_iter().filter_map(how_to_stop);
+            inlets(&old.own, &source.endpoint.database, &self.names()).into_iter().filter_map(how_to_stop);
         report.warnings.extend(writers.map(|it| format!("{it} when you stop the writers")));
         report.errors.extend(self.unreadable(&present).await?);
         report.errors.extend(self.lost_history(&columns[0]).await?);
@@ -127,16 +129,16 @@ impl Import<'_> {
         Ok(Schema {
             objects,
             columns,
-            table_functions: source.end.names("SELECT name FROM system.table_functions").await?,
-            usual_window: source.end.names(&window).await?.pop_first().unwrap_or_else(|| "0".to_owned()),
-            old_database: &source.end.database,
-            database: &destination.end.database,
+            table_functions: source.endpoint.names("SELECT name FROM system.table_functions").await?,
+            usual_window: source.endpoint.names(&window).await?.pop_first().unwrap_or_else(|| "0".to_owned()),
+            old_database: &source.endpoint.database,
+            database: &destination.endpoint.database,
             present: &present.own,
             on_cluster: destination.servers.on_cluster(),
-            replicates: destination.servers.replicates_new_tables(destination.end.session()).await,
+            replicates: destination.servers.replicates_new_tables(destination.endpoint.session()).await,
             in_replicated_database: destination.servers.in_replicated_database,
             address: &source.address,
-            user: source.end.session().user(),
+            user: source.endpoint.session().user(),
         })
     }
 
@@ -148,7 +150,7 @@ impl Import<'_> {
                 "SELECT name FROM (SELECT formatQuerySingleLineOrNull({}) AS name) WHERE name IS NOT NULL",
                 literal(&masked.sql)
             );
-            let printed = self.shared.destination.end.names(&select).await;
+            let printed = self.shared.destination.endpoint.names(&select).await;
             printed.map(|printed| Vec::from_iter(printed.iter().map(|it| masked.restore(it))))
         };
         let mut messages = Vec::new();
@@ -166,7 +168,7 @@ impl Import<'_> {
         source: (&Object, &[&Column]),
         present: Option<(&Object, &[&Column])>,
     ) -> Option<String> {
-        let (name, database) = (&source.0.name, &self.shared.destination.end.database);
+        let (name, database) = (&source.0.name, &self.shared.destination.endpoint.database);
         if let Err(why) = Names::new("any", database, name, &names::candidate(name, &source.0.uuid, 0)) {
             return Some(format!(
                 "{name} cannot be published ({why}). Rename it on the source, or pass --skip {name}"
@@ -192,7 +194,7 @@ impl Import<'_> {
         old: &Objects,
         present: &Objects,
     ) -> Option<String> {
-        let (name, database) = (&new.0.name, &self.shared.destination.end.database);
+        let (name, database) = (&new.0.name, &self.shared.destination.endpoint.database);
         let awaits_rows =
             |it: &Object| self.scope.fills(it) && old.get(&it.name).is_some_and(|own| own.stored_rows > 0);
         let found = lookups(source, new, database, &present.own);
@@ -207,7 +209,7 @@ impl Import<'_> {
 
     /// Gives a refusal for each table whose rows the login may not all see, or whose new table is not one on all replicas.
     async fn unreadable(&mut self, present: &Objects) -> Result<Vec<String>> {
-        let (source, destination) = (&self.shared.source.end, self.shared.destination);
+        let (source, destination) = (&self.shared.source.endpoint, self.shared.destination);
         let checked = each(&mut self.tables, async |table| {
             let checked = async {
                 Readable::open(&source.site, &source.name(table.name())).await?;
@@ -234,7 +236,7 @@ impl Import<'_> {
 
     /// Counts each table's expired rows, and gives a refusal for what only the new table would delete.
     async fn lost_history(&mut self, columns: &[Column]) -> Result<Vec<String>> {
-        let source = &self.shared.source.end;
+        let source = &self.shared.source.endpoint;
         let refusals = each(&mut self.tables, async |table| {
             let own = Vec::from_iter(columns.iter().filter(|it| it.table == *table.name()));
             match expiry::expired(source, &table.source, &own).await {
@@ -255,7 +257,7 @@ impl Import<'_> {
 
     /// Compares the new tables that have rows. One that differs is refused, unless the user lets it be replaced.
     async fn occupied(&mut self, published: &BTreeSet<String>) -> Result<Vec<String>> {
-        let new = &self.shared.destination.end;
+        let new = &self.shared.destination.endpoint;
         new.fetched(&new.own, self.tables.iter().map(|it| &it.copy), Duration::MAX).await?;
         let mode = |table: &Table| match published.contains(&table.source_digest()) {
             _ if !table.is_live() => None,
@@ -290,7 +292,7 @@ impl Import<'_> {
         let select = "SELECT policy_name AS name, sum(toFloat64(unreserved_space)) AS free_bytes \
              FROM (SELECT DISTINCT policy_name, arrayJoin(disks) AS disk FROM system.storage_policies) AS policies \
              JOIN (SELECT name AS disk, unreserved_space FROM system.disks) AS disks USING (disk) GROUP BY policy_name";
-        let new = &self.shared.destination.end;
+        let new = &self.shared.destination.endpoint;
         let servers = new
             .all
             .ask::<Policy>(select)

@@ -2,16 +2,17 @@
 
 use super::Result;
 use super::destination::Destination;
-use super::end::End;
+use super::endpoint::Endpoint;
+use super::lock::{COPY, kill};
 use super::progress::Progress;
 use super::report::{State, TableReport};
 use super::rules::marks::{Change, Mark, Marks};
 use super::rules::object::Object;
 use super::source::Source;
-use super::turn::{COPY, kill};
-use crate::diff::{Likeness, Pair, Partitions, elements};
-use crate::loader::Error::{self, Refused, Unavailable};
+use crate::author::Error::{self, Refused, Unavailable};
+use crate::diff::{Comparison, Pair, Partitions, elements};
 use crate::loader::{Target, insert_settings, spilling_settings};
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::canonical::Canonical;
 use std::collections::{BTreeMap, BTreeSet};
@@ -104,7 +105,7 @@ impl Table {
 
     /// Only a replicated table gives an insert its block number before it commits.
     pub(super) fn may_get_late_blocks(&self, shared: &Shared<'_>) -> bool {
-        !shared.is_quiet && self.source.engine.starts_with("Replicated")
+        !shared.is_quiet && self.source.engine.is_replicated()
     }
 
     /// Gives a digest that each write to the source changes.
@@ -170,7 +171,7 @@ impl Table {
             return Ok(true);
         }
         shared.progress.advance(self.name(), 0);
-        let (source, new) = (&shared.source.end, &shared.destination.end);
+        let (source, new) = (&shared.source.endpoint, &shared.destination.endpoint);
         let names = Pair { left: source.name(self.name()), right: new.name(&self.copy) };
         let sides = Partitions::open(Pair { left: &source.site, right: &new.site }, names.each()).await?;
         let mut are_equal = true;
@@ -180,14 +181,14 @@ impl Table {
             // A partition whose rows have all expired may be gone on one side, so a check looks at it too.
             let may_be_equal = change != Some(Change::Written) && (was_copied || mode != Mode::Copy);
             let likeness =
-                if may_be_equal { self.compare(&sides, &id, mode).await? } else { Likeness::Different };
+                if may_be_equal { self.compare(&sides, &id, mode).await? } else { Comparison::Different };
             // The source may have changed in what cannot be told, so being alike is not enough for a copy of unknown age.
             let known = match mode {
-                _ if likeness == Likeness::Same => Known::Equal(marks),
+                _ if likeness == Comparison::Equal => Known::Equal(marks),
                 Mode::Copy => self.copy_partition(shared, &sides, &id, marks).await?,
                 Mode::Check | Mode::CheckPublished => return Ok(false),
             };
-            if likeness == Likeness::Different && (was_copied || self.report.state == State::Copied) {
+            if likeness == Comparison::Different && (was_copied || self.report.state == State::Copied) {
                 self.repeated.insert(id.clone(), begun.elapsed());
             }
             are_equal &= matches!(known, Known::Equal(_));
@@ -198,15 +199,15 @@ impl Table {
         Ok(are_equal)
     }
 
-    async fn compare(&mut self, sides: &Partitions<'_>, id: &str, mode: Mode) -> Result<Likeness> {
+    async fn compare(&mut self, sides: &Partitions<'_>, id: &str, mode: Mode) -> Result<Comparison> {
         self.report.compared_partitions += 1;
         let left_out = match (sides.compare(id).await?, mode) {
-            (Likeness::Alike(columns), Mode::CheckPublished) => Some(columns),
-            (Likeness::Different, Mode::CheckPublished) => sides.explain(id, 0).await?.ok(),
+            (Comparison::EqualExcept { columns }, Mode::CheckPublished) => Some(columns),
+            (Comparison::Different, Mode::CheckPublished) => sides.explain(id, 0).await?.ok(),
             (likeness, _) => return Ok(likeness),
         };
         self.report.not_compared.extend(left_out.iter().flatten().cloned());
-        Ok(if left_out.is_some() { Likeness::Same } else { Likeness::Different })
+        Ok(if left_out.is_some() { Comparison::Equal } else { Comparison::Different })
     }
 
     /// An INSERT that sorts a block by several columns can swap rows with one key, so the second copy is sorted before that.
@@ -229,8 +230,10 @@ impl Table {
             }
             self.report.compared_partitions += 1;
             let compared = match sides.compare(id).await? {
-                Likeness::Same => Ok(Vec::new()),
-                Likeness::Alike(columns) if columns.is_empty() || is_last || !may_swap_rows => Ok(columns),
+                Comparison::Equal => Ok(Vec::new()),
+                Comparison::EqualExcept { columns } if columns.is_empty() || is_last || !may_swap_rows => {
+                    Ok(columns)
+                }
                 _ if is_last => {
                     sides.explain(id, if shared.with_values { SHOWN_ROWS } else { 0 }).await?.map_err(Some)
                 }
@@ -276,13 +279,13 @@ impl Table {
             |error: Error| error.within(&format!("cannot copy the partition {id} of {}", self.name()));
         loop {
             if has_rows {
-                destination.end.session().execute(&drop, DROPPING).await.map_err(failed)?;
+                destination.endpoint.session().execute(&drop, DROPPING).await.map_err(failed)?;
             }
-            let (query_id, had_heartbeat) = (destination.turn.query_id(COPY), puller.was_cut());
+            let (query_id, had_heartbeat) = (destination.lock.query_id(COPY), puller.was_cut());
             let settings = [("query_id", query_id.as_str()), ("log_comment", self.name())];
             match puller.insert(&insert, &settings, shared.with_values).await {
                 Err(Unavailable(_)) if puller.was_cut() && !had_heartbeat => {
-                    kill(&destination.end, &format!("query_id = {}", literal(&query_id))).await;
+                    kill(&destination.endpoint, &format!("query_id = {}", literal(&query_id))).await;
                     has_rows = true;
                 }
                 ended => return ended.map_err(failed),
@@ -292,9 +295,9 @@ impl Table {
 
     /// It copies the stored rows as they are, because FINAL would drop the deleted and cancelling rows that later inserts need.
     async fn insert(&self, shared: &Shared<'_>, id: &str, is_sorted: bool) -> Result<String> {
-        let (source, session) = (&shared.source, shared.destination.end.session());
+        let (source, session) = (&shared.source, shared.destination.endpoint.session());
         let columns = Vec::from_iter(self.columns.iter().map(|it| identifier(it))).join(", ");
-        let from = source.remote(&source.end.database, self.name());
+        let from = source.remote(&source.endpoint.database, self.name());
         let mut select = format!("SELECT {columns} FROM {from} WHERE _partition_id = {}", literal(id));
         // Only settings in the statement reach the source if they have their default values.
         let mut settings = format!(
@@ -323,16 +326,21 @@ impl Table {
 
     /// The order of the rows of one key then decides what a merge keeps.
     fn merges_rows(&self) -> bool {
-        self.source.engine.trim_start_matches("Replicated") != "MergeTree"
+        self.source.engine.merges_rows()
     }
 
     async fn marks_of(&self, shared: &Shared<'_>, id: &str) -> Result<Pair<Mark>> {
         let ends = Pair {
-            left: (&shared.source.end, self.name(), self.may_get_late_blocks(shared)),
-            right: (&shared.destination.end, &self.copy, false),
+            left: (&shared.source.endpoint, self.name(), self.may_get_late_blocks(shared)),
+            right: (&shared.destination.endpoint, &self.copy, false),
         };
-        let read = async |(end, table, is_open): (&End, &String, bool)| {
-            Ok(end.marks(&[table], Some(id), |_| is_open).await?.remove(table).unwrap_or_default().of(id))
+        let read = async |(endpoint, table, is_open): (&Endpoint, &String, bool)| {
+            Ok(endpoint
+                .marks(&[table], Some(id), |_| is_open)
+                .await?
+                .remove(table)
+                .unwrap_or_default()
+                .of(id))
         };
         ends.at_once(read).await
     }

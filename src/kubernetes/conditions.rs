@@ -99,7 +99,7 @@ impl<'a> Conditions<'a> {
         }
     }
 
-    /// Sets `Admitted` in a pass that did not take the slot. Such a pass sees only writers (N-3) and what is left to do (N-9), so
+    /// Sets `Admitted` in a pass that did not take the record. Such a pass sees only writers (N-3) and what is left to do (N-9), so
     /// its warnings are added to those of the admission.
     pub(crate) fn still_admitted(&mut self, warnings: &[Finding]) {
         let Some(old) = self.admission_warnings() else { return self.admitted(warnings) };

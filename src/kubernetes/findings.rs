@@ -1,4 +1,4 @@
-//! Findings as one text: what is found on several members names all of them, within a bound.
+//! Findings as one text: what is found on several replicas names all of them, within a bound.
 
 use super::conditions::{cut, joined};
 use crate::api::{ClusterPublicationStatus, ErrorStatus, MESSAGE_BYTES_MAX, Outcome};
@@ -70,8 +70,8 @@ mod tests {
         assert_eq!(error.risks, ["LostInserts", "LostHistory"]);
     }
 
-    fn on(member: u32) -> Finding {
-        let message = format!("candidate: orders__pub_1 is missing on h{member}:9000 (replica {member})");
+    fn on(replica: u32) -> Finding {
+        let message = format!("candidate: orders__pub_1 is missing on h{replica}:9000 (replica {replica})");
         Finding::block(ErrorCode::CandidateInvalid, "B-7", message)
     }
 

@@ -1,4 +1,4 @@
-//! What to say, and how long to wait, after the API server did not take a write. Each pass before it asks every member of a ClickHouse cluster.
+//! What to say, and how long to wait, after the API server did not take a write. Each pass before it asks every replica of a ClickHouse cluster.
 
 use crate::environment::now;
 use kube::ResourceExt;

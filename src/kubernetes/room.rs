@@ -1,4 +1,4 @@
-//! api: a status has at most 32 KiB, whatever 64 members are called and say. What does not fit is written anew with less
+//! api: a status has at most 32 KiB, whatever 64 replicas are called and say. What does not fit is written anew with less
 //! room for each text, so that lists keep their count and what is cut bears its mark; nothing else is left out.
 
 use crate::api::MESSAGE_BYTES_MAX;
@@ -14,7 +14,7 @@ pub(crate) struct Room {
     pub(crate) condition: usize,
     /// A replica's message.
     pub(crate) replica: usize,
-    /// A member's host name.
+    /// A replica's host name.
     pub(crate) host: usize,
 }
 
@@ -22,7 +22,7 @@ impl Room {
     /// Enough for all but the largest clusters.
     pub(crate) const FULL: Self = Self::of(1024, MESSAGE_BYTES_MAX, MESSAGE_BYTES_MAX);
 
-    /// Tried in turn. Messages go first: a member without its name is found by its replica number only.
+    /// Tried in turn. Messages go first: a replica without its name is found by its replica number only.
     const STEPS: [Self; 7] = [
         Self::FULL,
         Self::of(1024, 128, MESSAGE_BYTES_MAX),

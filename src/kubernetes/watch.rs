@@ -50,7 +50,7 @@ impl Pruned for crate::api::PublicationPlan {
 }
 
 impl Pruned for ClusterPublication {
-    /// Of a finished one nothing is read but how and when it ended, and under which facade (B-6). There may be thousands.
+    /// Of a finished one nothing is read but how and when it ended, and under which control table (B-6). There may be thousands.
     fn prune(&mut self) {
         let outcome = self.status.as_ref().and_then(|it| it.outcome).filter(|_| self.is_finished());
         if prune_metadata(self, outcome) {
@@ -96,7 +96,7 @@ fn ending(status: ClusterPublicationStatus) -> ClusterPublicationStatus {
         phase: status.phase,
         classification: status.classification,
         operation_id: status.operation_id,
-        facade_root: status.facade_root,
+        control_table_root: status.control_table_root,
         authority_version: status.authority_version,
         dispatch_time: status.dispatch_time,
         completion_time: status.completion_time,
@@ -312,7 +312,7 @@ mod tests {
         };
         let (annotated, status) = kept("Succeeded");
         assert_eq!((annotated, status.replicas_committed), (false, None));
-        assert_eq!((status.authority_version, status.facade_root.as_deref()), (Some(5), Some("r")));
+        assert_eq!((status.authority_version, status.control_table_root.as_deref()), (Some(5), Some("r")));
         assert!(status.outcome.is_some() && status.completion_time.is_some());
         let (annotated, status) = kept("Blocked");
         assert_eq!((annotated, status.replicas_committed.as_deref()), (true, Some("2/2")));

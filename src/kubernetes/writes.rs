@@ -2,7 +2,7 @@
 //!
 //! A status is written over the object as it was read and over nothing newer but labels and
 //! annotations: a worker that lags behind must not take
-//! back the witness of another one (C-14) or the root of a facade (B-6), nor call an operation failed that was dispatched
+//! back the witness of another one (C-14) or the root of a control table (B-6), nor call an operation failed that was dispatched
 //! meanwhile.
 
 use super::written::Written;
@@ -39,7 +39,6 @@ pub(crate) struct Version {
 #[derive(Debug, Default)]
 struct Last {
     version: Option<String>,
-    /// See [`content`].
     content: Value,
 }
 

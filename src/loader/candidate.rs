@@ -4,7 +4,8 @@ use super::definition::{SUSPICIOUS_TTL, setting_to_allow, settings_of_a_copy, wi
 use super::order::Sorting;
 use super::session::{only_on, text};
 use super::target::{Replica, columns, groups, replicas};
-use super::{Error, Query, Result, Route, Session, Target, Upload};
+use super::{Query, Route, Target, Upload};
+use crate::author::{Error, Result, Session, on_each_replica};
 use crate::clickhouse::transport::settings::NO_CONDITION_CACHE;
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::quoting::{identifier, literal};
@@ -247,15 +248,15 @@ impl<'a> Candidate<'a> {
             new: u8,
         }
         let Target { cluster, database, table, replicas: live, .. } = self.target;
-        let [cluster, database, table, name] = [cluster.as_str(), database, table, self.name].map(literal);
+        let [database, table, name] = [database.as_str(), table, self.name].map(literal);
         // No partition has an empty id, and the server refuses an empty list.
         let listed = listed.iter().chain([&""]).map(|id| literal(id)).collect::<Vec<_>>().join(", ");
         let sql = format!(
-            "SELECT * FROM clusterAllReplicas({cluster}, view(\
-             SELECT toString(serverUUID()) AS server, partition_id AS id, max(table = {name}) AS new FROM system.parts \
+            "SELECT toString(serverUUID()) AS server, partition_id AS id, max(table = {name}) AS new FROM system.parts \
              WHERE database = {database} AND active AND rows > 0 \
-             AND (table = {name} OR (table = {table} AND partition_id IN ({listed}))) GROUP BY partition_id))"
+             AND (table = {name} OR (table = {table} AND partition_id IN ({listed}))) GROUP BY partition_id"
         );
+        let sql = on_each_replica(cluster, &sql);
         let rows: Vec<Row> =
             self.session.rows(&sql, &[]).await.map_err(|error| error.within("cannot read system.parts"))?;
         let mut held = Vec::new();

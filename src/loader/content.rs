@@ -1,7 +1,8 @@
 //! Notices writes to the target while a query copies it. The publication would discard them.
 
+use super::Target;
 use super::target::{groups, replicas};
-use super::{Error, Result, Session, Target};
+use crate::author::{Error, Result, Session, on_each_replica};
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,22 +28,21 @@ impl Content {
     pub(crate) async fn read(session: &Session, target: &Target, listed: &BTreeSet<&str>) -> Result<Self> {
         let copies = replicas(session, &target.cluster, &target.database, &target.table).await?;
         let sql = format!(
-            "SELECT * FROM clusterAllReplicas({}, view(SELECT toString(serverUUID()) AS server, partition_id AS id, \
+            "SELECT toString(serverUUID()) AS server, partition_id AS id, \
              sum(rows) AS row_count, max(greatest(toUInt64(max_block_number), data_version)) AS version FROM system.parts \
-             WHERE database = {} AND table = {} AND active AND {} GROUP BY partition_id))",
-            literal(&target.cluster),
+             WHERE database = {} AND table = {} AND active AND {} GROUP BY partition_id",
             literal(&target.database),
             literal(&target.table),
             among("partition_id", listed)
         );
-        let parts: Vec<Partition> = match session.rows(&sql, &[]).await {
+        let parts: Vec<Partition> = match session.rows(&on_each_replica(&target.cluster, &sql), &[]).await {
             Err(Error::Refused(_)) if listed.is_empty() => Vec::new(),
             read => read?,
         };
         let (mut rows, mut versions) = (0, BTreeMap::new());
-        for (shard, members) in groups(&copies).into_iter().enumerate() {
+        for (shard, servers) in groups(&copies).into_iter().enumerate() {
             let mut most = 0;
-            for copy in members.into_iter().map(|at| &copies[at]) {
+            for copy in servers.into_iter().map(|at| &copies[at]) {
                 let own = || parts.iter().filter(|part| part.server == copy.server);
                 most = most.max(if listed.is_empty() {
                     copy.row_count

@@ -1,9 +1,11 @@
 //! Tells whether the server that runs the query has all rows of a table which other servers store too.
 
+use super::Target;
 use super::target::{Replica, groups, replicas};
-use super::{Result, Session, Target};
+use crate::author::{PLAIN_AGGREGATES, Result, Session, on_each_replica};
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
-use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::quoting::identifier;
 use serde::Deserialize;
 
 /// The separate copies of one table in the target's cluster.
@@ -30,19 +32,19 @@ impl<'a> Copies<'a> {
         engine: &'a str,
     ) -> Result<Self> {
         let mut copies = Self { table, engine, own: None, others: Vec::new() };
-        if target.shards == 1 && (engine.starts_with("Replicated") || target.servers().count() == 1) {
+        if target.shards == 1 && (engine.is_replicated() || target.servers().count() == 1) {
             return Ok(copies);
         }
         let mut all = replicas(session, &target.cluster, &table.database, &table.table).await?;
         all.retain(Replica::has_table);
         for group in groups(&all) {
-            let members = || group.iter().map(|at| &all[*at]);
-            let fullest = members().max_by_key(|replica| replica.row_count).cloned();
-            if members().any(|replica| replica.server == target.definition.server) {
+            let servers = || group.iter().map(|at| &all[*at]);
+            let fullest = servers().max_by_key(|replica| replica.row_count).cloned();
+            if servers().any(|replica| replica.server == target.definition.server) {
                 copies.own = fullest;
             } else {
                 // Only a MergeTree always knows its number of rows.
-                copies.others.extend(fullest.filter(|it| it.row_count > 0 || !engine.ends_with("MergeTree")));
+                copies.others.extend(fullest.filter(|it| it.row_count > 0 || !engine.is_merge_tree()));
             }
         }
         Ok(copies)
@@ -55,7 +57,7 @@ impl<'a> Copies<'a> {
     /// Whether each other copy is empty, or has the same rows as this server's once they are merged.
     pub(super) async fn are_equal(&self, session: &Session, target: &Target) -> Result<bool> {
         let Some(own) = &self.own else { return Ok(false) };
-        let has_exact_count = self.engine.trim_start_matches("Replicated") == "MergeTree";
+        let has_exact_count = !self.engine.merges_rows();
         if has_exact_count && self.others.iter().any(|other| other.row_count != own.row_count) {
             return Ok(false);
         }
@@ -86,17 +88,12 @@ fn content(checksums: &[Checksum], replica: &Replica) -> Option<(u64, u64)> {
 
 async fn checksums(session: &Session, target: &Target, table: &TableName) -> Result<Vec<Checksum>> {
     let sql = format!(
-        "SELECT * FROM clusterAllReplicas({}, view(SELECT toString(serverUUID()) AS server, __our_rows AS row_count, \
-             __our_sum AS checksum FROM (SELECT count() AS __our_rows, sum(sipHash64(toString(tuple(*)))) AS __our_sum FROM {}.{})))",
-        literal(&target.cluster),
+        "SELECT toString(serverUUID()) AS server, __our_rows AS row_count, __our_sum AS checksum \
+         FROM (SELECT count() AS __our_rows, sum(sipHash64(toString(tuple(*)))) AS __our_sum FROM {}.{})",
         identifier(&table.database),
         identifier(&table.table)
     );
-    let settings = [
-        ("final", "1"),
-        ("asterisk_include_materialized_columns", "1"),
-        ("aggregate_functions_null_for_empty", "0"),
-        ("empty_result_for_aggregation_by_empty_set", "0"),
-    ];
-    session.rows(&sql, &settings).await
+    let settings =
+        [&[("final", "1"), ("asterisk_include_materialized_columns", "1")], PLAIN_AGGREGATES].concat();
+    session.rows(&on_each_replica(&target.cluster, &sql), &settings).await
 }

@@ -1,6 +1,7 @@
 //! The target's definition, and how to create a true copy of it.
 
-use super::{Error, Result, Session, Target};
+use super::Target;
+use crate::author::{Error, Result, Session};
 use publication_protocol::observation::generation::{Replication, TableRow, identify};
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::engine::Engine;

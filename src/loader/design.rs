@@ -6,7 +6,8 @@
 use super::distributed::{self, Distributed};
 use super::sources::explain;
 use super::target::Column;
-use super::{Error, Field, Query, Result, Session, Target};
+use super::{Field, Query, Target};
+use crate::author::{Error, Result, Session};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::{bracketed, has_name};
 use publication_protocol::sql::quoting::{identifier, literal};

@@ -1,11 +1,12 @@
 //! The Distributed tables over the target in its database, and the statements that keep them in step with it.
 
+use super::Target;
 use super::candidate::execute_on_holders;
 use super::definition::PLAIN_COLUMNS;
 use super::design::expression;
 use super::evolution::wider;
 use super::target::{Column, columns, groups, replicas};
-use super::{Error, Result, Session, Target};
+use crate::author::{Error, Result, Session};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::has_name;
 use publication_protocol::sql::quoting::{identifier, literal};

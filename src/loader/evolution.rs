@@ -4,7 +4,8 @@
 
 use super::distributed;
 use super::target::Column;
-use super::{Error, Field, Result, Session, Target};
+use super::{Field, Target};
+use crate::author::{Error, Result, Session};
 use publication_protocol::sql::data_type::{Kind, Type, named};
 use publication_protocol::sql::quoting::identifier;
 

@@ -2,7 +2,8 @@
 
 use super::session::OWN_MESSAGE;
 use super::target::{Column, columns};
-use super::{Error, Query, Result, Session, Target};
+use super::{Query, Target};
+use crate::author::{Error, Result, Session};
 use publication_protocol::sql::lexer::has_name;
 use publication_protocol::sql::quoting::{identifier, literal};
 use std::collections::BTreeSet;

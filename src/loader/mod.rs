@@ -22,8 +22,6 @@ mod sources;
 mod statement;
 mod target;
 
-use crate::author::Result;
-pub(crate) use crate::author::{ELSEWHERE, Error, Session};
 pub(crate) use backlog::Backlog;
 pub(crate) use candidate::{Candidate, Held, Loaded, Progress, insert_settings};
 pub(crate) use content::Content;

@@ -4,7 +4,8 @@
 
 use super::definition::Definition;
 use super::target::Column;
-use super::{Error, Query, Result, Session, Target};
+use super::{Query, Target};
+use crate::author::{Error, Result, Session};
 use publication_protocol::sql::lexer::{has_name, split_arguments};
 use publication_protocol::sql::quoting::{identifier, literal};
 

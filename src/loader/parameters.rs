@@ -1,6 +1,6 @@
 //! Values for the `{name:Type}` placeholders of a query. The server substitutes them, so they never become SQL text.
 
-use super::{Error, Result, Session};
+use crate::author::{Error, Result, Session};
 use publication_protocol::sql::data_type::{Kind, Type};
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
 //! Lists the tables of a database that the replicas do not share, for `replicate DATABASE`.
 
-use super::{Error, Result, Session, Target};
+use super::Target;
+use crate::author::{Error, Result, Session};
 use crate::clickhouse::rebuild::listed_tables;
 use publication_protocol::rebuild::variants::replicate::separate::{self, Listed, Separate};
 use publication_protocol::types::identity::is_beside_target;

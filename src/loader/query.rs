@@ -3,7 +3,8 @@
 use super::session::OWN_MESSAGE;
 use super::statement::Statement;
 use super::target::Column;
-use super::{Error, Field, Result, Session, Target, Upload};
+use super::{Field, Target, Upload};
+use crate::author::{Error, Result, Session};
 use crate::clickhouse::conversion::Conversion;
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::quoting::{identifier, literal};

@@ -1,8 +1,9 @@
 //! Lists the tables that one SELECT names, and those behind a table that stores no rows itself.
 
+use super::Target;
 use super::sources::explain;
-use super::{Error, Result, Session, Target};
-use publication_protocol::sql::engine::Engine;
+use crate::author::{Error, Result, Session};
+use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{Token, has_name, spanned, tokenize};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
@@ -142,7 +143,7 @@ pub(super) async fn merged(session: &Session, merge: &Engine, own_database: &str
 
 /// The cluster and the local table of a Distributed table or of `cluster()`, unless they are not constants.
 pub(super) fn distributed(engine: &Engine) -> Option<(String, TableName)> {
-    if engine.name != "Distributed" && !engine.name.starts_with("cluster") {
+    if !engine.name.is_distributed() && !engine.name.starts_with("cluster") {
         return None;
     }
     let (database, table) = match engine.text(1) {

@@ -1,11 +1,12 @@
 //! The definition of a rebuild's candidate: the target's with changes, one from a file, or that of another table.
 
+use super::Target;
 use super::definition::Definition;
-use super::{Error, Result, Session, Target};
+use crate::author::{Error, Result, Session, on_each_replica};
 use publication_protocol::observation::rebuild::Table;
 use publication_protocol::rebuild::candidate::redesign::difference::{alter_instead, difference};
 use publication_protocol::rebuild::candidate::redesign::{Field, Redesign, Refusal};
-use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::secrets::Masked;
@@ -78,11 +79,11 @@ impl Target {
         other: &Self,
         dropped: &[String],
     ) -> Result<bool> {
-        let [cluster, database, table] = [&self.cluster, &self.database, &self.table].map(|it| literal(it));
-        let sql = format!(
-            "SELECT text AS name FROM clusterAllReplicas({cluster}, view(\
-             SELECT create_table_query AS text FROM system.tables WHERE database = {database} AND name = {table}))"
+        let [database, table] = [&self.database, &self.table].map(|name| literal(name));
+        let own = format!(
+            "SELECT create_table_query AS text FROM system.tables WHERE database = {database} AND name = {table}"
         );
+        let sql = format!("SELECT text AS name FROM ({})", on_each_replica(&self.cluster, &own));
         let (each, new) = (session.names(&sql).await?, other.definition.shape()?);
         let is_equal =
             |create: &String| Shape::parse(create).is_some_and(|old| difference(&old, &new).is_empty());
@@ -159,7 +160,7 @@ impl Listed {
     /// Database and name of the table that a Distributed table is over.
     fn local(&self) -> Option<(String, String)> {
         let engine = Engine::parse(&self.engine_full);
-        engine.text(1).zip(engine.text(2)).filter(|_| engine.name == "Distributed")
+        engine.text(1).zip(engine.text(2)).filter(|_| engine.name.is_distributed())
     }
 }
 

@@ -1,8 +1,9 @@
 //! How rows reach the shard that readers of the Distributed table expect them on.
 
+use super::Target;
 use super::distributed::{self, Distributed};
 use super::target::{groups, layout};
-use super::{Error, Result, Session, Target};
+use crate::author::{Error, Result, Session};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Route {

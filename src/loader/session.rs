@@ -2,8 +2,7 @@
 
 use super::file::misfit;
 use super::target::Column;
-use super::{Error, Result};
-use crate::author::{Body, ELSEWHERE, Session};
+use crate::author::{Body, ELSEWHERE, Error, Result, Session};
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
 use publication_protocol::types::server_error::*;

@@ -3,9 +3,10 @@
 use super::backlog::Backlog;
 use super::copies::{Copies, differ_in_a_shard};
 use super::reads::{Table, distributed, merged, read_by};
-use super::{Error, Query, Result, Session, Target};
+use super::{Query, Target};
+use crate::author::{Error, Result, Session, on_each_replica};
 use crate::wait::Wait;
-use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::identity::RETIRED_INFIX;
@@ -177,7 +178,7 @@ async fn check_replicas(session: &Session, target: &Target, name: &TableName) ->
         return Ok(());
     }
     let is_it = format!("database = {} AND name = {}", literal(&name.database), literal(&name.table));
-    let is_plain = |table: &Table| stores_rows(&table.engine) && !table.engine.starts_with("Replicated");
+    let is_plain = |table: &Table| stores_rows(&table.engine) && !table.engine.is_replicated();
     if !Table::all(session, &is_it).await?.iter().any(is_plain) {
         return Ok(());
     }
@@ -193,7 +194,7 @@ async fn check_replicas(session: &Session, target: &Target, name: &TableName) ->
 }
 
 fn stores_rows(engine: &str) -> bool {
-    engine.ends_with("MergeTree") || LOCAL_ENGINES.contains(&engine)
+    engine.is_merge_tree() || LOCAL_ENGINES.contains(&engine)
 }
 
 /// Refuses a table of which other servers have rows that this one lacks. Says whether they have copies of it.
@@ -223,7 +224,7 @@ async fn check_copies(
         },
     };
     let (shown, cluster) = (format!("{}.{}", name.database, name.table), literal(&target.cluster));
-    let is_unreplicated = !table.engine.starts_with("Replicated") && target.servers().count() > target.shards;
+    let is_unreplicated = !table.engine.is_replicated() && target.servers().count() > target.shards;
     let remedy = match over {
         Some(over) => format!("Read the Distributed table {}.{} instead", over.database, over.name),
         None if is_unreplicated => format!(
@@ -266,11 +267,7 @@ async fn backlogs(
     table: &TableName,
     cluster: Option<&str>,
 ) -> Result<Vec<Backlog>> {
-    let here = Backlog::select(table);
-    let sql = format!(
-        "SELECT * FROM clusterAllReplicas({}, view({here}))",
-        literal(cluster.unwrap_or(&target.cluster))
-    );
+    let sql = on_each_replica(cluster.unwrap_or(&target.cluster), &Backlog::select(table));
     let mut all: Vec<Backlog> = session.rows(&sql, &[]).await?;
     all.retain(|it| cluster.is_some() || it.server == target.definition.server);
     Ok(all)

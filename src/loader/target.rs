@@ -1,8 +1,8 @@
 //! The live table on every replica, which is the pattern of its candidate.
 
 use super::definition::Definition;
-use super::{Error, Result, Session};
-use publication_protocol::sql::engine::Engine;
+use crate::author::{Error, Result, Session, on_each_replica};
+use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::identity::CANDIDATE_INFIX;
 use serde::Deserialize;
@@ -110,7 +110,7 @@ pub(super) struct Layout {
 
 impl Target {
     pub(super) fn merges_rows(&self) -> bool {
-        self.engine.name.trim_start_matches("Replicated") != "MergeTree"
+        self.engine.name.merges_rows()
     }
 
     /// Reads the target, and checks that every replica can take a table like it. `cluster` may be absent in a Replicated
@@ -127,8 +127,8 @@ impl Target {
             None => Definition::of_no_table(session).await?,
         };
         let engine = Engine::parse(&local.engine_full);
-        if !engine.name.is_empty() && !engine.name.ends_with("MergeTree") {
-            let local_table = engine.text(2).filter(|_| engine.name == "Distributed");
+        if !engine.name.is_empty() && !engine.name.is_merge_tree() {
+            let local_table = engine.text(2).filter(|_| engine.name.is_distributed());
             return Err(Error::Refused(match local_table {
                 Some(name) => format!("{shown} is a Distributed table. Use its local table: --target {name}"),
                 None => format!("{shown} is not a MergeTree table, so it cannot be published"),
@@ -288,11 +288,10 @@ impl Target {
             )));
         }
         let sql = format!(
-            "SELECT * FROM clusterAllReplicas({0}, view(SELECT toString(serverUUID()) AS server, shard_num AS shard \
-             FROM system.clusters WHERE cluster = {0} AND is_local))",
+            "SELECT toString(serverUUID()) AS server, shard_num AS shard FROM system.clusters WHERE cluster = {} AND is_local",
             literal(&self.cluster)
         );
-        let places: Vec<Place> = session.rows(&sql, &[]).await?;
+        let places: Vec<Place> = session.rows(&on_each_replica(&self.cluster, &sql), &[]).await?;
         self.replicas = std::mem::take(&mut self.others);
         for replica in &mut self.replicas {
             let place = places.iter().find(|place| place.server == replica.server).ok_or_else(|| {
@@ -390,15 +389,14 @@ pub(super) async fn replicas(
 ) -> Result<Vec<Replica>> {
     let (c, d, t) = (literal(cluster), literal(database), literal(table));
     let sql = format!(
-        "SELECT * FROM clusterAllReplicas({c}, view(\
-         SELECT toString(serverUUID()) AS server, concat(hostName(), ':', toString(tcpPort())) AS host, \
+        "SELECT toString(serverUUID()) AS server, concat(hostName(), ':', toString(tcpPort())) AS host, \
          t.uuid AS uuid, t.engine_full AS definition, ifNull(t.total_rows, 0) AS row_count, r.zookeeper_path AS keeper_path, r.is_readonly AS read_only, \
          c.shard AS shard, c.listed AS listed FROM system.one AS o \
          LEFT JOIN (SELECT 0 AS dummy, minIf(shard_num, is_local) AS shard, count() AS listed FROM system.clusters WHERE cluster = {c}) AS c ON o.dummy = c.dummy \
          LEFT JOIN (SELECT 0 AS dummy, uuid, engine_full, total_rows FROM system.tables WHERE database = {d} AND name = {t}) AS t ON o.dummy = t.dummy \
-         LEFT JOIN (SELECT 0 AS dummy, zookeeper_path, is_readonly FROM system.replicas WHERE database = {d} AND table = {t}) AS r ON o.dummy = r.dummy))"
+         LEFT JOIN (SELECT 0 AS dummy, zookeeper_path, is_readonly FROM system.replicas WHERE database = {d} AND table = {t}) AS r ON o.dummy = r.dummy"
     );
-    let read = session.rows::<Replica>(&sql, &[("join_use_nulls", "0")]).await;
+    let read = session.rows::<Replica>(&on_each_replica(cluster, &sql), &[("join_use_nulls", "0")]).await;
     let mut replicas =
         read.map_err(|error| error.within(&format!("cannot ask every replica of {cluster}")))?;
     replicas.sort_by(|a, b| a.server.cmp(&b.server));

@@ -1,9 +1,10 @@
 //! From what was read to the report. Pure.
 
-use super::report::{Generation, MemberView, Report, SlotView, StatementView, Verdict};
-use super::shards::{ShardedReport, Shards, host};
+use super::report::{Generation, RecordView, ReplicaView, Report, StatementView, Verdict};
+use super::shards::{Shards, host};
 use crate::api::ErrorStatus;
 use crate::clickhouse::sql;
+use crate::presentation::audit::AuditView;
 use crate::presentation::note::{Level, Named, Note, grouped};
 use crate::presentation::pages::remedy;
 use publication_protocol::admission::preflight::{PreflightAnswer, Subject, backlog};
@@ -14,9 +15,9 @@ use publication_protocol::observation::database::is_replicated;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{NotAGeneration, TableFact};
 use publication_protocol::observation::inventory::ClusterRow;
-use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
+use publication_protocol::observation::replicas::{ReplicaAnswer, ReplicasAnswer};
 use publication_protocol::observation::unread::{read_failure, read_failures};
-use publication_protocol::record::{Ending, Slot};
+use publication_protocol::record::{Ending, StoredRecord};
 use publication_protocol::strategy::planned;
 use publication_protocol::strategy::planned::{Planned, Situation};
 use publication_protocol::types::cause::FindingCause;
@@ -39,15 +40,15 @@ pub struct Seen {
     pub rows: Option<RowExpectation>,
     /// As in [`Report::operation`].
     pub operation: Option<String>,
-    /// The slot at every member.
+    /// The record at every replica.
     pub read: Option<AuthorityRead>,
-    /// The members, as an admission reads them.
-    pub answer: Option<MembersAnswer>,
-    /// Each member at its own endpoint, for a caller who read `answer` through one of them.
-    pub each: Option<MembersAnswer>,
-    /// Of which the rest was asked; none = the members do not agree on who they are.
+    /// The replicas, as an admission reads them.
+    pub answer: Option<ReplicasAnswer>,
+    /// Each replica at its own endpoint, for a caller who read `answer` through one of them.
+    pub each: Option<ReplicasAnswer>,
+    /// Of which the rest was asked; none = the replicas do not agree on who they are.
     pub subject: Option<Subject>,
-    /// What every member said of it.
+    /// What every replica said of it.
     pub facts: Option<PreflightAnswer>,
     /// The judgement.
     pub review: Option<Review>,
@@ -55,13 +56,11 @@ pub struct Seen {
     pub stopped: Option<ErrorStatus>,
     /// What was found beside it.
     pub notes: Vec<Note>,
-}
-
-/// What the statements depend on beside [`Seen`], whose fields are released.
-#[derive(Debug, Default)]
-pub(super) struct Wanted {
-    pub(super) terms: Terms,
-    pub(super) in_set: bool,
+    /// The statements depend on these, and on whether the table is one of a set.
+    pub terms: Terms,
+    pub in_set: bool,
+    /// The results of the checks.
+    pub audit: AuditView,
 }
 
 /// What there is to say of a file that no object can be read from.
@@ -76,27 +75,19 @@ pub fn unreadable(file: String, findings: &[Finding]) -> Seen {
 
 /// Puts everything together.
 pub fn assemble(seen: Seen) -> Report {
-    assemble_sharded(seen, &Wanted::default()).report
-}
-
-pub(super) fn assemble_sharded(seen: Seen, wanted: &Wanted) -> ShardedReport {
-    let shards = seen.each.as_ref().or(seen.answer.as_ref()).map(Shards::of).unwrap_or_default();
-    ShardedReport { report: report(seen, wanted, &shards), shards }
-}
-
-fn report(seen: Seen, wanted: &Wanted, shards: &Shards) -> Report {
     let facts = seen.each.as_ref().or(seen.answer.as_ref());
+    let shards = facts.map(Shards::of).unwrap_or_default();
     let unread = unread(&seen);
     let resolved = resolved(&seen);
     let standing = seen.review.as_ref().map(|review| review.standing);
-    // A member that is away is waited for; that it is, is said below.
+    // A replica that is away is waited for; that it is, is said below.
     let stopped = seen.stopped.filter(|error| {
         standing == Some(Standing::UnderWay) && error.code != ErrorCode::EndpointUnavailable.as_str()
     });
     let mut findings = seen.notes;
     findings.extend(stopped.as_ref().map(own));
     let mut add = |finding: &Finding| {
-        // H-2: who could not be read is said below, with the member that it is.
+        // H-2: who could not be read is said below, with the replica that it is.
         let unseen = finding.is_about(Rule::H2) && finding.code != ErrorCode::IdentityDrift;
         let goes_on = finding.cause == Some(FindingCause::AlreadyRunning);
         if unseen || (goes_on && stopped.is_some()) || resolved.contains(finding) {
@@ -110,7 +101,7 @@ fn report(seen: Seen, wanted: &Wanted, shards: &Shards) -> Report {
     };
     seen.review.iter().flat_map(|review| &review.findings).for_each(&mut add);
     unread.iter().for_each(&mut add);
-    let members = facts.map(|answer| members(seen.names.as_ref(), answer, shards)).unwrap_or_default();
+    let replicas = facts.map(|answer| replicas(seen.names.as_ref(), answer, &shards)).unwrap_or_default();
     let spent = findings.iter().any(|note| note.is(ErrorCode::CandidateNameSpent));
     for note in findings.iter_mut().filter(|note| spent && note.is(ErrorCode::CandidateInvalid)) {
         // Under the spent name it would be refused again.
@@ -119,7 +110,9 @@ fn report(seen: Seen, wanted: &Wanted, shards: &Shards) -> Report {
     findings.extend(older(seen.subject.as_ref(), seen.facts.as_ref()));
     let statements = match (standing, &seen.names, facts) {
         (Some(Standing::Over(_) | Standing::UnderWay), _, _) => Vec::new(),
-        (_, Some(names), Some(answer)) => statements(names, seen.tables.as_ref(), wanted, answer),
+        (_, Some(names), Some(answer)) => {
+            statements(names, seen.tables.as_ref(), &seen.terms, seen.in_set, answer)
+        }
         _ => Vec::new(),
     };
     if let (Some(names), Some(answer)) = (&seen.names, facts)
@@ -128,7 +121,7 @@ fn report(seen: Seen, wanted: &Wanted, shards: &Shards) -> Report {
     {
         findings.push(first_publication(names));
     }
-    let named: Vec<Named> = members.iter().map(|member| named(member, shards)).collect();
+    let named: Vec<Named> = replicas.iter().map(|replica| named(replica, &shards)).collect();
     let findings = grouped(findings, &named);
     let table = |at: usize| seen.tables.as_ref().map(|names| format!("{}.{}", names[0], names[at]));
     Report {
@@ -139,13 +132,15 @@ fn report(seen: Seen, wanted: &Wanted, shards: &Shards) -> Report {
         candidate: table(2),
         rows: seen.rows.map(rows),
         operation: seen.operation,
-        slot: seen.review.as_ref().map(|review| {
+        stored: seen.review.as_ref().map(|review| {
             let partial = seen.read.as_ref().is_some_and(|read| !read.failures.is_empty());
-            slot(review.standing, review.slot.as_ref(), partial)
+            stored(review.standing, review.stored.as_ref(), partial)
         }),
-        members,
+        replicas,
         findings,
         statements,
+        shards,
+        audit: seen.audit,
     }
 }
 
@@ -208,9 +203,9 @@ fn resolved(seen: &Seen) -> Vec<Finding> {
     resolved
 }
 
-fn named(member: &MemberView, shards: &Shards) -> Named {
-    let others = member.server.iter().chain([&member.host]).cloned().collect();
-    Named { name: shards.name_of(member), others }
+fn named(replica: &ReplicaView, shards: &Shards) -> Named {
+    let others = replica.server.iter().chain([&replica.host]).cloned().collect();
+    Named { name: shards.name_of(replica), others }
 }
 
 /// What a statement would wait behind.
@@ -229,11 +224,11 @@ fn first_publication(names: &Names) -> Note {
     Note { remedy: Some(remedy.to_owned()), ..Note::plain(Level::Warn, "B-7", message) }
 }
 
-fn members(names: Option<&Names>, answer: &MembersAnswer, shards: &Shards) -> Vec<MemberView> {
-    let mut members: Vec<MemberView> =
-        answer.members.iter().map(|member| view(names, member, answer)).collect();
-    members.sort_by_cached_key(|member| (shards.shard_of(member), member.replica, member.host.clone()));
-    members.extend(answer.failures.iter().map(|(endpoint, _)| MemberView {
+fn replicas(names: Option<&Names>, answer: &ReplicasAnswer, shards: &Shards) -> Vec<ReplicaView> {
+    let mut replicas: Vec<ReplicaView> =
+        answer.replicas.iter().map(|replica| view(names, replica, answer)).collect();
+    replicas.sort_by_cached_key(|replica| (shards.shard_of(replica), replica.replica, replica.host.clone()));
+    replicas.extend(answer.failures.iter().map(|(endpoint, _)| ReplicaView {
         replica: None,
         host: endpoint.clone(),
         server: None,
@@ -243,40 +238,40 @@ fn members(names: Option<&Names>, answer: &MembersAnswer, shards: &Shards) -> Ve
         rows: None,
         health: "does not answer".to_owned(),
     }));
-    members
+    replicas
 }
 
-/// P-1: how many replicas the member's candidate should have: those of its shard, or all if it is shared across shards.
-fn group_size(candidate: &str, member: &MemberAnswer, answer: &MembersAnswer) -> u64 {
-    let shard = |of: &MemberAnswer| of.view.iter().find(|row| row.is_local).map(|row| row.shard);
-    let table = |of: &MemberAnswer| of.tables.get(candidate)?.identity().cloned();
-    let own = table(member);
-    let shared = |other: &MemberAnswer| {
-        shard(other) != shard(member)
+/// P-1: how many replicas the replica's candidate should have: those of its shard, or all if it is shared across shards.
+fn group_size(candidate: &str, replica: &ReplicaAnswer, answer: &ReplicasAnswer) -> u64 {
+    let shard = |of: &ReplicaAnswer| of.view.iter().find(|row| row.is_local).map(|row| row.shard);
+    let table = |of: &ReplicaAnswer| of.tables.get(candidate)?.identity().cloned();
+    let own = table(replica);
+    let shared = |other: &ReplicaAnswer| {
+        shard(other) != shard(replica)
             && own.as_ref().zip(table(other)).is_some_and(|(a, b)| a.replicates_with(&b))
     };
-    let everywhere = shard(member).is_none() || answer.members.iter().any(shared);
-    member.view.iter().filter(|row| everywhere || Some(row.shard) == shard(member)).count() as u64
+    let everywhere = shard(replica).is_none() || answer.replicas.iter().any(shared);
+    replica.view.iter().filter(|row| everywhere || Some(row.shard) == shard(replica)).count() as u64
 }
 
-fn view(names: Option<&Names>, member: &MemberAnswer, answer: &MembersAnswer) -> MemberView {
-    let own: Option<&ClusterRow> = member.view.iter().find(|row| row.is_local);
+fn view(names: Option<&Names>, replica: &ReplicaAnswer, answer: &ReplicasAnswer) -> ReplicaView {
+    let own: Option<&ClusterRow> = replica.view.iter().find(|row| row.is_local);
     let at =
-        |name: fn(&Names) -> &String| names.and_then(|names| member.tables.get(name(names))).map(generation);
+        |name: fn(&Names) -> &String| names.and_then(|names| replica.tables.get(name(names))).map(generation);
     let candidate = at(|names| &names.candidate);
-    let replicas = group_size(names.map_or("", |names| &names.candidate), member, answer);
-    let health = match &member.health {
+    let replicas = group_size(names.map_or("", |names| &names.candidate), replica, answer);
+    let health = match &replica.health {
         Some(health) => unhealthy(health, replicas).unwrap_or_else(|| "healthy".to_owned()),
         None => "-".to_owned(),
     };
-    MemberView {
+    ReplicaView {
         replica: own.map(|row| row.replica),
-        host: own.map_or_else(|| member.server_uuid.to_string(), host),
-        server: Some(member.server_uuid.to_string()),
-        version: Some(member.server_version.clone()),
+        host: own.map_or_else(|| replica.server_uuid.to_string(), host),
+        server: Some(replica.server_uuid.to_string()),
+        version: Some(replica.server_version.clone()),
         target: at(|names| &names.target),
         candidate,
-        rows: member.count,
+        rows: replica.count,
         health,
     }
 }
@@ -295,9 +290,9 @@ fn generation(fact: &TableFact) -> Generation {
     }
 }
 
-fn slot(standing: Standing, slot: Option<&Slot>, partial: bool) -> SlotView {
-    let record = slot.map(|slot| &slot.record);
-    SlotView {
+fn stored(standing: Standing, stored: Option<&StoredRecord>, partial: bool) -> RecordView {
+    let record = stored.map(|stored| &stored.record);
+    RecordView {
         standing: match standing {
             Standing::Free => "free",
             Standing::Held => "held",
@@ -309,7 +304,7 @@ fn slot(standing: Standing, slot: Option<&Slot>, partial: bool) -> SlotView {
         operation: record.map(|record| record.operation.to_string()),
         owner: record.map(|record| &record.payload.owner).map(|o| format!("{}/{}", o.namespace, o.name)),
         phase: record.map(|record| record.phase.to_string()),
-        version: slot.map(|slot| slot.version),
+        version: stored.map(|stored| stored.version),
     }
 }
 
@@ -321,30 +316,31 @@ fn rows(rows: RowExpectation) -> String {
     }
 }
 
-/// None unless every member says the same.
-fn target_exists(names: &Names, answer: &MembersAnswer) -> Option<bool> {
-    let exists = |member: &MemberAnswer| member.tables.get(&names.target) != Some(&TableFact::Absent);
-    let first = exists(answer.members.first().filter(|_| answer.failures.is_empty())?);
-    answer.members.iter().all(|member| exists(member) == first).then_some(first)
+/// None unless every replica says the same.
+fn target_exists(names: &Names, answer: &ReplicasAnswer) -> Option<bool> {
+    let exists = |replica: &ReplicaAnswer| replica.tables.get(&names.target) != Some(&TableFact::Absent);
+    let first = exists(answer.replicas.first().filter(|_| answer.failures.is_empty())?);
+    answer.replicas.iter().all(|replica| exists(replica) == first).then_some(first)
 }
 
 /// For a rollback, `present` has the table's present name and `tables` the candidate name of the manifest.
 fn statements(
     present: &Names,
     tables: Option<&[String; 3]>,
-    wanted: &Wanted,
-    answer: &MembersAnswer,
+    terms: &Terms,
+    in_set: bool,
+    answer: &ReplicasAnswer,
 ) -> Vec<StatementView> {
     let Some(target_exists) = target_exists(present, answer) else { return Vec::new() };
     let candidate = tables.map_or(&present.candidate, |[.., candidate]| candidate);
     let situation = Situation {
         target_exists,
         replicated_database: is_replicated(answer),
-        sharded: answer.members.iter().any(|its| {
+        sharded: answer.replicas.iter().any(|its| {
             planned::passes_replace_on(&its.server_version)
                 && its.view.windows(2).any(|pair| pair[0].shard != pair[1].shard)
         }),
-        in_set: wanted.in_set,
+        in_set,
         retained_as: Some(present.candidate.as_str()).filter(|name| name != candidate),
     };
     let names = Names { candidate: candidate.clone(), ..present.clone() };
@@ -355,5 +351,5 @@ fn statements(
         };
         Some(StatementView { step, sql })
     };
-    planned::statements(&names, &wanted.terms, situation).into_iter().filter_map(view).collect()
+    planned::statements(&names, terms, situation).into_iter().filter_map(view).collect()
 }

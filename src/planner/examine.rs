@@ -1,9 +1,9 @@
 //! Runs the operator's admission for `plan`. No port that writes is ever called here.
 
-use super::assemble::{Seen, Wanted};
+use super::assemble::Seen;
 use super::checks;
 use crate::api::{IMPORT_INFIX, PlanMode};
-use crate::clickhouse::{Authority, MemberCatalog};
+use crate::clickhouse::{Authority, ReplicaCatalog};
 use crate::cluster_access::checks::Runner;
 use crate::cluster_access::owner;
 use crate::presentation::audit::AuditView;
@@ -35,27 +35,26 @@ pub(super) struct Examiner {
 }
 
 impl Examiner {
-    pub(super) fn new(intent: Intent, wanted: Wanted, mode: PlanMode, runner: Runner) -> Self {
+    pub(super) fn new(intent: Intent, in_set: bool, mode: PlanMode, runner: Runner) -> Self {
         let (facts, notes) = (Facts::default(), Vec::new());
-        let intent = Intent { terms: wanted.terms, ..intent };
-        Self { intent, in_set: wanted.in_set, mode, runner, record: None, owner_gone: None, facts, notes }
+        Self { intent, in_set, mode, runner, record: None, owner_gone: None, facts, notes }
     }
 
     /// Reads the target's Keeper record, and asks whether the owner of a `Prepared` one still exists (C-11).
     pub(super) async fn read_record(&mut self) {
         let control = Authority::new(Arc::clone(&self.runner.connection));
         self.record = Some(control.read_all(&self.intent.key().to_string()).await);
-        if let Review { standing: Standing::Held, slot: Some(slot), .. } = self.preview().review
-            && slot.record.phase == Phase::Prepared
-            && slot.record.payload.owner.kube_uid == self.intent.owner.kube_uid
+        if let Review { standing: Standing::Held, stored: Some(stored), .. } = self.preview().review
+            && stored.record.phase == Phase::Prepared
+            && stored.record.payload.owner.kube_uid == self.intent.owner.kube_uid
         {
-            let found = owner::find(&self.runner.client, &slot.record.payload.owner).await;
+            let found = owner::find(&self.runner.client, &stored.record.payload.owner).await;
             self.owner_gone = found.ok().map(|object| object.is_none());
         }
     }
 
-    /// Adds every finding to `seen`. Also returns the results of the checks.
-    pub(super) async fn examine(mut self, seen: &mut Seen) -> (Wanted, AuditView) {
+    /// Adds every finding to `seen`, and the results of the checks.
+    pub(super) async fn examine(mut self, seen: &mut Seen) {
         let skips = self.mode == PlanMode::SkipChecks && self.intent.terms.checks.apply();
         if skips {
             self.intent.terms.checks = CheckTerms::default();
@@ -80,7 +79,7 @@ impl Examiner {
             let message = "plan did not look at checks and approval, because of --skip-checks";
             seen.notes.push(Note::plain(Level::Warn, Rule::R1.id(), message.to_owned()));
         }
-        let view =
+        seen.audit =
             if self.mode == PlanMode::Full { checks::view(&examined, terms) } else { AuditView::default() };
         if let (Some(facts), Some(database), Some(subject)) =
             (&mut self.facts.preflight, &self.facts.database, &examined.subject)
@@ -95,7 +94,7 @@ impl Examiner {
         }
         (seen.names, seen.answer) = (Some(examined.names), Some(examined.holders));
         (seen.subject, seen.facts, seen.read) = (examined.subject, self.facts.preflight, self.record);
-        (Wanted { in_set, terms: self.intent.terms }, view)
+        (seen.in_set, seen.terms) = (in_set, self.intent.terms);
     }
 
     fn preview(&self) -> Preview {
@@ -117,7 +116,7 @@ impl Examiner {
     /// Unlike the operator, `plan` also reads what a statement would wait behind. That is slow, and will differ after a load.
     async fn read(&mut self, mut read: Read) {
         let connection = || Arc::clone(&self.runner.connection);
-        let (control, catalog) = (Authority::new(connection()), MemberCatalog::new(connection()));
+        let (control, catalog) = (Authority::new(connection()), ReplicaCatalog::new(connection()));
         match &mut read {
             Read::Database(ask) => ask.entries = LogEntries::Unfinished,
             Read::Preflight(ask) => {

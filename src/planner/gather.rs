@@ -1,6 +1,6 @@
 //! Reads the Kubernetes objects of a plan, with the caller's rights or the operator's, and connects to the servers.
 
-use super::assemble::{Seen, Wanted};
+use super::assemble::Seen;
 use super::examine::Examiner;
 use super::manifest;
 use crate::api::{
@@ -10,7 +10,6 @@ use crate::cluster_access::checks::Runner;
 use crate::cluster_access::credentials::{Asker, connect, connect_as_caller};
 use crate::cluster_access::{self, admitted, names, no_cluster, not_going, root, terms};
 use crate::kubernetes::scope::Scope;
-use crate::presentation::audit::AuditView;
 use crate::presentation::note::{CHECK_KUBECONFIG, Level, Note};
 use crate::presentation::text::causes;
 use k8s_openapi::api::core::v1::Namespace;
@@ -41,7 +40,7 @@ pub(super) async fn gather(
     look: Look<'_>,
     mut object: ClusterPublication,
     set: &[ClusterPublication],
-) -> (Seen, Option<(Wanted, AuditView)>) {
+) -> Seen {
     let before_load = look.mode == PlanMode::BeforeLoad;
     if before_load {
         // Admission goes on only from a candidate that has its rows, so it is asked for any number.
@@ -58,13 +57,13 @@ pub(super) async fn gather(
     let wrong = [manifest::check(&object), terms::check(&object)].concat();
     if !wrong.is_empty() {
         seen.notes.extend(wrong.iter().map(|finding| Note::of(finding, false)));
-        return (seen, None);
+        return seen;
     }
     let client = match look.client {
         Ok(client) => client,
         Err(why) => {
             seen.notes.push(unread("the Kubernetes API", why));
-            return (seen, None);
+            return seen;
         }
     };
     if !object.is_of_set() && !before_load {
@@ -73,19 +72,19 @@ pub(super) async fn gather(
     let blocked = object.status.as_ref().filter(|status| status.outcome == Some(Outcome::Blocked));
     seen.stopped = blocked.and_then(|status| status.error.clone());
     let Some((cluster, mut terms)) = cluster(client, look.operator, &object, set, &mut seen).await else {
-        return (seen, None);
+        return seen;
     };
     if before_load {
         terms.allow_empty_shards = true;
         terms.partitions.may_be_empty.clone_from(&terms.partitions.list);
     }
     among(&mut terms, &object, set, &cluster);
-    let wanted = Wanted { terms, in_set: !set.is_empty() };
-    let Some(examiner) = examiner((client, look), &object, cluster, wanted, &mut seen).await else {
-        return (seen, None);
-    };
-    let examined = examiner.examine(&mut seen).await;
-    (seen, Some(examined))
+    if let Some(examiner) =
+        examiner((client, look), &object, cluster, terms, !set.is_empty(), &mut seen).await
+    {
+        examiner.examine(&mut seen).await;
+    }
+    seen
 }
 
 /// U-2: tells a table of a set about the others. One whose spec is wrong is reported in its own plan.
@@ -189,7 +188,8 @@ async fn examiner(
     (client, look): (&Client, Look<'_>),
     object: &ClusterPublication,
     cluster: PublicationCluster,
-    wanted: Wanted,
+    terms: Terms,
+    in_set: bool,
     seen: &mut Seen,
 ) -> Option<Examiner> {
     let refuse = |finding: Finding| seen.notes.push(Note::of(&finding, false));
@@ -207,10 +207,9 @@ async fn examiner(
     let root = root(&cluster).map_err(|finding| seen.notes.push(Note::of(&finding, false))).ok();
     let intent = intent(client, object, (&cluster, root), seen).await;
     let intent = intent.map_err(|finding| seen.notes.push(Note::of(&finding, false))).ok()?;
-    let (client, cluster, sql_user) =
-        (client.clone(), Arc::new(cluster), wanted.terms.checks.sql_user.clone());
+    let (client, cluster, sql_user) = (client.clone(), Arc::new(cluster), terms.checks.sql_user.clone());
     let runner = Runner { client, cluster, connection, sql_user, asker: Asker::Caller };
-    let mut examiner = Examiner::new(intent, wanted, look.mode, runner);
+    let mut examiner = Examiner::new(Intent { terms, ..intent }, in_set, look.mode, runner);
     if root.is_some() {
         examiner.read_record().await;
     }
@@ -237,7 +236,7 @@ async fn intent(
     let mut intent =
         cluster_access::intent(kube_uid.as_deref().unwrap_or_default(), object, cluster, root, now_ms)?;
     if kube_uid.is_none() {
-        // The UID is a part of the operation's identity: what the slot knows of another one would seem lost.
+        // The UID is a part of the operation's identity: what the record knows of another one would seem lost.
         let shown = object.status.as_ref().and_then(|status| status.operation_id.clone());
         match shown.and_then(|shown| Digest::try_from(shown).ok()) {
             Some(operation) => intent.operation = operation,
@@ -255,12 +254,12 @@ fn suspended(cluster: &PublicationCluster) -> Option<Note> {
     cluster.spec.suspend.then(|| plain(Level::Wait, message))
 }
 
-/// Trouble of the cluster that does not keep its facade from being used.
+/// Trouble of the cluster that does not keep its control table from being used.
 fn not_ready(cluster: &PublicationCluster) -> Option<Note> {
     let conditions = &cluster.status.as_ref()?.conditions;
     let not =
         |kind: ConditionType| conditions.iter().find(|c| c.type_ == kind.as_str() && c.status == "False");
-    // Without a facade the operator itself says why.
+    // Without a control table the operator itself says why.
     let ready = not(ConditionType::Ready).filter(|_| not(ConditionType::FacadeReady).is_none())?;
     let message = format!("the PublicationCluster is not ready: {}", ready.message);
     // The operator cannot use it, whatever the caller can.

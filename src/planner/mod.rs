@@ -17,16 +17,14 @@ mod shards;
 pub(crate) use gather::{Look, said};
 
 use crate::api::{ClusterPublication, PlanMode};
-use crate::presentation::audit::{AuditView, Audited};
 use crate::presentation::note::Level;
 use crate::wait::Wait;
-use assemble::{Wanted, assemble_sharded, unreadable};
+use assemble::{assemble, unreadable};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
-use report::Verdict;
+use report::{Report, Verdict};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use shards::ShardedReport;
 use std::time::Duration;
 
 /// Findings before a load go into a scheduler's log, each on its line.
@@ -67,14 +65,12 @@ impl Answer {
         Self { verdict, report: serde_yaml::to_value(report).unwrap_or_default(), text }
     }
 
-    fn of(plan: &Audited<ShardedReport>) -> Self {
-        let Audited { report: ShardedReport { report, shards }, audit } = plan;
-        Self::new(report.verdict, plan, audit.within(&screen::sharded_table(report, shards), "Findings"))
+    fn of(report: &Report) -> Self {
+        Self::new(report.verdict, report, screen::table(report))
     }
 
     pub(crate) fn unreadable(file: &str, findings: &[Finding]) -> Self {
-        let report = assemble_sharded(unreadable(file.to_owned(), findings), &Wanted::default());
-        Self::of(&Audited { report, audit: AuditView::default() })
+        Self::of(&assemble(unreadable(file.to_owned(), findings)))
     }
 
     /// One object keeps its own shape.
@@ -117,24 +113,18 @@ pub(crate) async fn answer(
     let plan = planned(look, &object, &[]).await;
     let mut answer = Answer::of(&plan);
     if look.mode == PlanMode::BeforeLoad {
-        answer.text = plan.report.report.findings.iter().map(|note| note.shown(UNWRAPPED)).collect();
+        answer.text = plan.findings.iter().map(|note| note.shown(UNWRAPPED)).collect();
     }
     answer
 }
 
 /// The plan of a publication, or of one table of a set.
-async fn planned(
-    look: Look<'_>,
-    object: &ClusterPublication,
-    set: &[ClusterPublication],
-) -> Audited<ShardedReport> {
+async fn planned(look: Look<'_>, object: &ClusterPublication, set: &[ClusterPublication]) -> Report {
     let (mut looks, mut wait) = (before_load::Looks::default(), Wait::every_ms(250));
     loop {
-        let (seen, examined) = gather::gather(look, object.clone(), set).await;
-        let (wanted, audit) = examined.unwrap_or_default();
-        let mut report = assemble_sharded(seen, &wanted);
-        if look.mode != PlanMode::BeforeLoad || looks.settle(&mut report.report) {
-            return Audited { report, audit };
+        let mut report = assemble(gather::gather(look, object.clone(), set).await);
+        if look.mode != PlanMode::BeforeLoad || looks.settle(&mut report) {
+            return report;
         }
         wait.pause().await;
     }

@@ -4,7 +4,7 @@ use super::Answer;
 use super::manifest::{self, object_names};
 use super::report::Verdict;
 use crate::api::{self, PublicationCluster, Reclaim, TablePlacement};
-use crate::clickhouse::{Authority, MemberCatalog, sql};
+use crate::clickhouse::{Authority, ReplicaCatalog, sql};
 use crate::cluster_access::credentials::connect_as_caller;
 use crate::cluster_access::{self, no_cluster};
 use crate::presentation::note::{Level, Note};
@@ -12,7 +12,7 @@ use crate::presentation::text::columns;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::driver::placement::{Preview, preview};
-use publication_protocol::observation::inventory::Member;
+use publication_protocol::observation::inventory::Replica;
 use publication_protocol::placement::{Planned, Step};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
@@ -107,7 +107,7 @@ async fn look(client: &Client, object: &TablePlacement) -> kube::Result<Result<P
             return Ok(Err(Note::of(&finding, own)));
         }
     };
-    let (control, catalog) = (Authority::new(Arc::clone(&connection)), MemberCatalog::new(connection));
+    let (control, catalog) = (Authority::new(Arc::clone(&connection)), ReplicaCatalog::new(connection));
     Ok(preview(&request, &control, &catalog).await.map_err(refused))
 }
 
@@ -124,7 +124,7 @@ impl Report {
             None if planned.is_empty() => Verdict::Done,
             None => Verdict::Admissible,
         };
-        let names = |members: &[Member]| members.iter().map(Member::endpoint).collect();
+        let names = |replicas: &[Replica]| replicas.iter().map(Replica::endpoint).collect();
         Self {
             verdict,
             placement: format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any()),
@@ -180,7 +180,7 @@ fn statement(planned: &Planned) -> Statement {
         Step::Sync(table) => sql::local::sync_replica(table),
     };
     let step = if planned.reclaims { "reclaim" } else { "add" };
-    Statement { step, replica: planned.member.endpoint(), sql: sql.text().to_owned() }
+    Statement { step, replica: planned.replica.endpoint(), sql: sql.text().to_owned() }
 }
 
 /// The part of a screen that says what each replica is. Those that neither have nor get the table are left out.

@@ -1,9 +1,10 @@
 //! The report of `plan`: its shape, as programs read it.
 
+use super::shards::Shards;
+use crate::presentation::audit::AuditView;
 use crate::presentation::note::Note;
 use serde::{Deserialize, Serialize};
 
-/// What it comes to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Verdict {
@@ -48,10 +49,10 @@ pub struct Generation {
     pub digest: Option<String>,
 }
 
-/// What one member answered.
+/// What one replica answered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct MemberView {
+pub struct ReplicaView {
     /// Replica number inside its shard; none = not told.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replica: Option<u32>,
@@ -60,7 +61,6 @@ pub struct MemberView {
     /// `serverUUID()`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server: Option<String>,
-    /// `version()`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// Under the target's name.
@@ -76,7 +76,7 @@ pub struct MemberView {
     pub health: String,
 }
 
-impl MemberView {
+impl ReplicaView {
     /// How it is named to people on a cluster of one shard.
     pub fn name(&self) -> String {
         match self.replica {
@@ -86,22 +86,20 @@ impl MemberView {
     }
 }
 
-/// The target's slot.
+/// The target's record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct SlotView {
+pub struct RecordView {
     /// `free`, `held`, `underWay`, `over` or `unread`.
     pub standing: &'static str,
-    /// A member did not answer: what is said of the slot is no evidence yet.
+    /// A replica did not answer: what is said of the record is no evidence yet.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
-    /// Operation of its record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operation: Option<String>,
     /// Namespace and name of that operation's object.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
-    /// Its phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<String>,
     /// Version of the record.
@@ -115,15 +113,12 @@ pub struct SlotView {
 pub struct StatementView {
     /// `publish`, `retire` or `drop`.
     pub step: &'static str,
-    /// Its text.
     pub sql: String,
 }
 
-/// The whole report.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
-    /// What it comes to.
     pub verdict: Verdict,
     /// Namespace and name of the object; the file, where none can be read from it.
     pub publication: String,
@@ -142,13 +137,18 @@ pub struct Report {
     /// A-2; none while no object and no `invocationId` identify the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operation: Option<String>,
-    /// The slot.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub slot: Option<SlotView>,
+    #[serde(rename = "slot")]
+    pub stored: Option<RecordView>,
     /// By shard and replica number.
-    pub members: Vec<MemberView>,
-    /// Heaviest first; what is alike on several members is one.
+    #[serde(rename = "members")]
+    pub replicas: Vec<ReplicaView>,
+    /// Heaviest first; what is alike on several replicas is one.
     pub findings: Vec<Note>,
     /// What would run.
     pub statements: Vec<StatementView>,
+    #[serde(skip_serializing_if = "Shards::is_empty")]
+    pub(super) shards: Shards,
+    #[serde(flatten)]
+    pub(super) audit: AuditView,
 }

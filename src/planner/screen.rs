@@ -1,6 +1,6 @@
 //! The report for people.
 
-use super::report::{Generation, MemberView, Report, SlotView, Verdict};
+use super::report::{Generation, RecordView, ReplicaView, Report, Verdict};
 use super::shards::Shards;
 use crate::presentation::text::columns;
 use publication_protocol::types::identity::{Action, PARTITION_INFIX};
@@ -8,12 +8,8 @@ use publication_protocol::types::identity::{Action, PARTITION_INFIX};
 const WIDTH: usize = 110;
 const UUID_SHOWN: usize = 8;
 
-/// The whole screen, for a cluster of one shard.
+/// The whole screen.
 pub fn table(report: &Report) -> String {
-    sharded_table(report, &Shards::default())
-}
-
-pub(super) fn sharded_table(report: &Report, shards: &Shards) -> String {
     let mut out = String::new();
     let mut line = |text: String| {
         out.push_str(text.trim_end());
@@ -38,17 +34,17 @@ pub(super) fn sharded_table(report: &Report, shards: &Shards) -> String {
     if let Some(operation) = &report.operation {
         line(format!("  operation {}", short(operation)));
     }
-    if let Some(slot) = &report.slot {
-        let partial = if slot.partial { " (not every replica could read it)" } else { "" };
-        line(format!("  Keeper record {}{partial}", slot_line(slot)));
+    if let Some(stored) = &report.stored {
+        let partial = if stored.partial { " (not every replica could read it)" } else { "" };
+        line(format!("  Keeper record {}{partial}", record_line(stored)));
     }
-    if !report.members.is_empty() {
+    if !report.replicas.is_empty() {
         line(
             "\nReplicas (tables as UUID / definition digest; rows and health are the candidate's)".to_owned(),
         );
-        line(columns("  ", &member_rows(&report.members, shards)));
+        line(columns("  ", &rows_of_replicas(&report.replicas, &report.shards)));
     }
-    line("\nFindings".to_owned());
+    line(format!("{}\nFindings", report.audit.screen()));
     if report.findings.is_empty() {
         line("  none".to_owned());
     }
@@ -60,7 +56,7 @@ pub(super) fn sharded_table(report: &Report, shards: &Shards) -> String {
         let rows: Vec<[String; 2]> =
             report.statements.iter().map(|s| [s.step.to_owned(), s.sql.clone()]).collect();
         line(columns("  ", &rows));
-        if partial && !shards.is_empty() {
+        if partial && !report.shards.is_empty() {
             line("  Each REPLACE is sent once for each shard. Before 26.8, a Replicated database gets one and passes it on.".to_owned());
         }
         if report.statements.iter().any(|statement| statement.step == Action::Drop.as_str()) {
@@ -85,18 +81,18 @@ pub(super) fn closing(verdict: Verdict) -> String {
     format!("{text} Nothing was written. (exit code {})", verdict.exit_code())
 }
 
-fn slot_line(slot: &SlotView) -> String {
+fn record_line(stored: &RecordView) -> String {
     let (Some(operation), Some(owner), Some(phase), Some(version)) =
-        (&slot.operation, &slot.owner, &slot.phase, slot.version)
+        (&stored.operation, &stored.owner, &stored.phase, stored.version)
     else {
-        return if slot.standing == "free" {
+        return if stored.standing == "free" {
             "free, never used".to_owned()
         } else {
-            slot.standing.to_owned()
+            stored.standing.to_owned()
         };
     };
     let whose = format!("{owner} (operation {}), {phase}, version {version}", short(operation));
-    match slot.standing {
+    match stored.standing {
         "free" => format!("free; last used by {whose}"),
         "held" => format!("held by {whose}"),
         "underWay" => format!("held by this publication: {whose}"),
@@ -104,19 +100,19 @@ fn slot_line(slot: &SlotView) -> String {
     }
 }
 
-fn member_rows(members: &[MemberView], shards: &Shards) -> Vec<[String; 6]> {
+fn rows_of_replicas(replicas: &[ReplicaView], shards: &Shards) -> Vec<[String; 6]> {
     let heading = ["REPLICA", "VERSION", "TARGET", "CANDIDATE", "ROWS", "HEALTH"];
-    let row = |member: &MemberView| {
+    let row = |replica: &ReplicaView| {
         [
-            shards.name_of(member),
-            member.version.clone().unwrap_or_else(dash),
-            generation(member.target.as_ref()),
-            generation(member.candidate.as_ref()),
-            member.rows.map_or_else(dash, |rows| rows.to_string()),
-            member.health.clone(),
+            shards.name_of(replica),
+            replica.version.clone().unwrap_or_else(dash),
+            generation(replica.target.as_ref()),
+            generation(replica.candidate.as_ref()),
+            replica.rows.map_or_else(dash, |rows| rows.to_string()),
+            replica.health.clone(),
         ]
     };
-    std::iter::once(heading.map(str::to_owned)).chain(members.iter().map(row)).collect()
+    std::iter::once(heading.map(str::to_owned)).chain(replicas.iter().map(row)).collect()
 }
 
 /// UUID and digest, as far as eyes compare them.

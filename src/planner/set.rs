@@ -1,14 +1,12 @@
 //! `plan` of a PublicationSet: the plan of each table, and one verdict.
 
 use super::gather::Look;
-use super::report::Verdict;
-use super::screen::{closing, sharded_table};
-use super::shards::ShardedReport;
+use super::report::{Report, Verdict};
+use super::screen::{closing, table};
 use super::{Answer, manifest, planned};
 use crate::api::{self, PublicationSet};
 use crate::cluster_access;
 use crate::environment::kube_now;
-use crate::presentation::audit::Audited;
 use crate::presentation::note::Note;
 use kube::{Api, ResourceExt};
 use publication_protocol::types::finding::Finding;
@@ -25,7 +23,7 @@ struct SetReport {
     set: String,
     /// About the set as a whole.
     findings: Vec<Note>,
-    tables: Vec<Audited<ShardedReport>>,
+    tables: Vec<Report>,
 }
 
 pub(super) async fn answer(
@@ -91,22 +89,21 @@ async fn report(look: Look<'_>, mut set: PublicationSet) -> SetReport {
     let all = set.tables();
     for table in &all {
         let mut plan = planned(look, table, &all).await;
-        plan.report.report.operation.take_if(|_| !identified);
+        plan.operation.take_if(|_| !identified);
         tables.push(plan);
     }
-    let mut verdicts: Vec<Verdict> = tables.iter().map(|table| table.report.report.verdict).collect();
+    let mut verdicts: Vec<Verdict> = tables.iter().map(|table| table.verdict).collect();
     verdicts.extend(findings.first().map(|_| Verdict::Unknown));
     SetReport { verdict: Verdict::worst(&verdicts), set: name, findings, tables }
 }
 
 fn screen(report: &SetReport) -> String {
     let mut out = String::new();
-    for Audited { report: table, audit } in &report.tables {
-        let whole = audit.within(&sharded_table(&table.report, &table.shards), "Findings");
-        out.push_str(whole.trim_end().trim_end_matches(&closing(table.report.verdict)));
+    for plan in &report.tables {
+        out.push_str(table(plan).trim_end().trim_end_matches(&closing(plan.verdict)));
     }
     out.push_str(&format!("Set {}\n", report.set));
-    for table in report.tables.iter().map(|table| &table.report.report) {
+    for table in &report.tables {
         out.push_str(&format!("  {}: {:?}\n", table.target.as_deref().unwrap_or("-"), table.verdict));
     }
     report.findings.iter().for_each(|note| out.push_str(&format!("{}\n", note.shown(WIDTH).trim_end())));

@@ -1,36 +1,27 @@
-//! The shards in the report of `plan`. The released report has no field for them.
+//! The shards in the report of `plan`.
 
-use super::report::{MemberView, Report};
+use super::report::ReplicaView;
 use publication_protocol::observation::inventory::ClusterRow;
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What `plan` prints.
-#[derive(Debug, Serialize)]
-pub(super) struct ShardedReport {
-    #[serde(flatten)]
-    pub(super) report: Report,
-    #[serde(skip_serializing_if = "Shards::is_empty")]
-    pub(super) shards: Shards,
-}
-
 /// The shards of a cluster, in their order. Empty if there is only one.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Shards(Vec<Shard>);
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 struct Shard {
     shard: u32,
-    /// As in [`MemberView::host`], by replica number.
+    /// As in [`ReplicaView::host`], by replica number.
     hosts: Vec<String>,
 }
 
 impl Shards {
-    /// From `system.clusters` of the members that answered.
-    pub(super) fn of(answer: &MembersAnswer) -> Self {
+    /// From `system.clusters` of the replicas that answered.
+    pub(super) fn of(answer: &ReplicasAnswer) -> Self {
         let mut shards: BTreeMap<u32, BTreeSet<(u32, String)>> = BTreeMap::new();
-        for row in answer.members.iter().flat_map(|member| &member.view) {
+        for row in answer.replicas.iter().flat_map(|replica| &replica.view) {
             shards.entry(row.shard).or_default().insert((row.replica, host(row)));
         }
         if shards.len() < 2 {
@@ -47,15 +38,15 @@ impl Shards {
         self.0.is_empty()
     }
 
-    pub(super) fn shard_of(&self, member: &MemberView) -> Option<u32> {
-        self.0.iter().find(|shard| shard.hosts.contains(&member.host)).map(|shard| shard.shard)
+    pub(super) fn shard_of(&self, replica: &ReplicaView) -> Option<u32> {
+        self.0.iter().find(|shard| shard.hosts.contains(&replica.host)).map(|shard| shard.shard)
     }
 
-    /// As the findings name the member.
-    pub(super) fn name_of(&self, member: &MemberView) -> String {
-        match (self.shard_of(member), member.replica) {
-            (Some(shard), Some(replica)) => format!("{} (shard {shard}, replica {replica})", member.host),
-            _ => member.name(),
+    /// As the findings name the replica.
+    pub(super) fn name_of(&self, server: &ReplicaView) -> String {
+        match (self.shard_of(server), server.replica) {
+            (Some(shard), Some(replica)) => format!("{} (shard {shard}, replica {replica})", server.host),
+            _ => server.name(),
         }
     }
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 /// Empty for a publication without checks or approval.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct AuditView {
+pub struct AuditView {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) change: Option<ChangeStatus>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -24,7 +24,7 @@ pub(crate) struct AuditView {
     pub(crate) approved_by: Option<String>,
 }
 
-/// A released report with the audit's keys beside its own.
+/// A publication's view, with the audit's keys beside its own.
 #[derive(Debug, PartialEq, Serialize)]
 pub(crate) struct Audited<T> {
     #[serde(flatten)]

@@ -51,9 +51,10 @@ pub struct Note {
     pub code: Option<&'static str>,
     /// The rule that asks for it.
     pub rule: &'static str,
-    /// The members that it speaks of.
+    /// The replicas that it speaks of.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub members: Vec<String>,
+    #[serde(rename = "members")]
+    pub replicas: Vec<String>,
     /// What was found.
     pub message: String,
     /// What a person does.
@@ -84,7 +85,16 @@ impl Note {
 
     /// What has no public code.
     pub fn plain(level: Level, rule: &'static str, message: String) -> Self {
-        Self { level, check: None, code: None, rule, members: Vec::new(), message, remedy: None, cause: None }
+        Self {
+            level,
+            check: None,
+            code: None,
+            rule,
+            replicas: Vec::new(),
+            message,
+            remedy: None,
+            cause: None,
+        }
     }
 
     /// An older entry of the queue: nothing is wrong with a publication that waits behind it.
@@ -99,7 +109,6 @@ impl Note {
         self.code == Some(code.as_str())
     }
 
-    /// For people.
     pub fn shown(&self, width: usize) -> String {
         let code = self.code.map(|code| format!(" {code}")).unwrap_or_default();
         let check = self.check.map(|check| format!(" {}", label::shown(check))).unwrap_or_default();
@@ -115,7 +124,7 @@ impl Note {
     }
 }
 
-/// A member as messages may name it.
+/// A replica as messages may name it.
 #[derive(Debug, Clone)]
 pub struct Named {
     /// To people.
@@ -153,20 +162,20 @@ fn split_at_name<'a>(message: &'a str, name: &str) -> Vec<&'a str> {
 ///
 /// A [`Finding`] has no field for its replica, so the known replica names are looked up in the message. The wording
 /// around a name does not matter, and no level, code or remedy changes.
-pub fn grouped(notes: Vec<Note>, members: &[Named]) -> Vec<Note> {
-    const MEMBER: &str = "\0";
+pub fn grouped(notes: Vec<Note>, replicas: &[Named]) -> Vec<Note> {
+    const REPLICA: &str = "\0";
     let mut groups: Vec<(Note, Vec<usize>)> = Vec::new();
     for note in notes {
         let named: Vec<(usize, Vec<&str>)> =
-            members.iter().enumerate().filter_map(|(at, m)| Some((at, m.split(&note.message)?))).collect();
+            replicas.iter().enumerate().filter_map(|(at, m)| Some((at, m.split(&note.message)?))).collect();
         let ([(at, parts)], Level::Block | Level::Unknown | Level::Wait | Level::Warn) =
             (named.as_slice(), note.level)
         else {
-            let names = named.iter().map(|(at, _)| members[*at].name.clone()).collect();
-            groups.push((Note { members: names, ..note }, Vec::new()));
+            let names = named.iter().map(|(at, _)| replicas[*at].name.clone()).collect();
+            groups.push((Note { replicas: names, ..note }, Vec::new()));
             continue;
         };
-        let alike = Note { message: parts.join(MEMBER), members: Vec::new(), ..note.clone() };
+        let alike = Note { message: parts.join(REPLICA), replicas: Vec::new(), ..note.clone() };
         match groups.iter_mut().find(|(known, at)| !at.is_empty() && *known == alike) {
             Some((_, known)) => known.push(*at),
             None => groups.push((alike, vec![*at])),
@@ -177,11 +186,11 @@ pub fn grouped(notes: Vec<Note>, members: &[Named]) -> Vec<Note> {
         .map(|(note, mut at)| {
             at.sort_unstable();
             at.dedup();
-            let names: Vec<String> = at.iter().map(|at| members[*at].name.clone()).collect();
+            let names: Vec<String> = at.iter().map(|at| replicas[*at].name.clone()).collect();
             if names.is_empty() {
                 return note;
             }
-            Note { message: note.message.replace(MEMBER, &names.join(", ")), members: names, ..note }
+            Note { message: note.message.replace(REPLICA, &names.join(", ")), replicas: names, ..note }
         })
         .collect();
     notes.sort_by_key(|note| note.level);
@@ -192,7 +201,7 @@ pub fn grouped(notes: Vec<Note>, members: &[Named]) -> Vec<Note> {
 mod tests {
     use super::*;
 
-    fn members() -> Vec<Named> {
+    fn replicas() -> Vec<Named> {
         let named =
             |n: u32| Named { name: format!("h{n}:9000 (replica {n})"), others: vec![format!("h{n}:9000")] };
         vec![named(1), named(2), named(3)]
@@ -207,20 +216,20 @@ mod tests {
         let missing =
             |n: u32| on(Level::Block, &format!("candidate: t is missing on h{n}:9000 (replica {n})"));
         let warn = on(Level::Warn, "h2:9000 (replica 2): queue_size = 3");
-        let notes = grouped(vec![warn.clone(), missing(3), missing(1), missing(1)], &members());
+        let notes = grouped(vec![warn.clone(), missing(3), missing(1), missing(1)], &replicas());
         let (one, three) = ("h1:9000 (replica 1)", "h3:9000 (replica 3)");
         assert_eq!(notes[0].message, format!("candidate: t is missing on {one}, {three}"));
-        assert_eq!(notes[0].members, [one, three]);
+        assert_eq!(notes[0].replicas, [one, three]);
         assert_eq!((notes.len(), &notes[1].message), (2, &warn.message));
     }
 
     #[test]
     fn a_replica_is_not_named_by_a_longer_name_that_holds_its_own() {
         let names = ["ch:812", "ch:8123", "old-ch:812"];
-        let members = names.map(|name| Named { name: name.to_owned(), others: Vec::new() });
+        let replicas = names.map(|name| Named { name: name.to_owned(), others: Vec::new() });
         for name in names {
-            let notes = grouped(vec![on(Level::Wait, &format!("No response from {name}."))], &members);
-            assert_eq!(notes[0].members, [name]);
+            let notes = grouped(vec![on(Level::Wait, &format!("No response from {name}."))], &replicas);
+            assert_eq!(notes[0].replicas, [name]);
         }
     }
 
@@ -228,9 +237,9 @@ mod tests {
     fn what_differs_in_anything_else_stays_apart() {
         let count = |n: u32| on(Level::Wait, &format!("rows: {n} counted on h{n}:9000 (replica {n})"));
         let both = on(Level::Block, "h1:9000 (replica 1) has A, h2:9000 (replica 2) has B");
-        let notes = grouped(vec![count(1), count(2), both, on(Level::Block, "nobody")], &members());
+        let notes = grouped(vec![count(1), count(2), both, on(Level::Block, "nobody")], &replicas());
         assert_eq!(notes.len(), 4);
-        assert_eq!(notes[0].members.len(), 2, "it names both, and is their one finding");
-        assert!(notes[1].members.is_empty());
+        assert_eq!(notes[0].replicas.len(), 2, "it names both, and is their one finding");
+        assert!(notes[1].replicas.is_empty());
     }
 }

@@ -45,7 +45,7 @@ pub fn columns<const N: usize>(indent: &str, rows: &[[String; N]]) -> String {
 }
 
 /// Text in lines of at most `width` columns, each with the indent; words are not cut.
-pub fn wrapped(indent: &str, text: &str, width: usize) -> String {
+pub(crate) fn wrapped(indent: &str, text: &str, width: usize) -> String {
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     if text.is_empty() {
         return text;

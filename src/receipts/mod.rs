@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 /// Where the document is in its ConfigMap.
 pub const DOCUMENT_KEY: &str = "receipt.json";
 /// Where the names are in the list, oldest first, one a line.
-pub const LIST_KEY: &str = "receipts";
+pub(crate) const LIST_KEY: &str = "receipts";
 const PREFIX: &str = "publication-receipt";
 /// Who lowers the limit by thousands has them go over the next publications: none waits for all of it.
 const DROPPED_MAX: usize = 20;
@@ -24,7 +24,7 @@ pub fn label() -> String {
 }
 
 /// Namespace and name of the publication that a receipt is of.
-pub fn publication_annotation() -> String {
+pub(crate) fn publication_annotation() -> String {
     format!("{GROUP}/publication")
 }
 
@@ -40,7 +40,7 @@ pub fn list_name(cluster: &str) -> String {
 }
 
 /// The ConfigMap to apply.
-pub fn config_map(document: &Document) -> Value {
+pub(crate) fn config_map(document: &Document) -> Value {
     let owner = &document.account.owner;
     json!({
         "apiVersion": "v1",

@@ -15,7 +15,7 @@ use kube::{Api, Client, ResourceExt};
 use parking_lot::Mutex;
 use publication_protocol::driver::Report;
 use publication_protocol::receipt::{Scene, of};
-use publication_protocol::record::Slot;
+use publication_protocol::record::StoredRecord;
 use publication_protocol::types::finding::Finding;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -63,7 +63,7 @@ impl ReceiptStore {
         }
     }
 
-    /// Of a pass that ended something, if its operation holds the slot.
+    /// Of a pass that ended something, if its operation holds the record.
     pub(crate) async fn keep_of_report(&self, object: &ClusterPublication, report: &Report) {
         let own = object.namespace().unwrap_or_default();
         let reference = &object.spec.cluster_ref;
@@ -75,8 +75,9 @@ impl ReceiptStore {
     }
 
     /// Of a record that a verdict or the upkeep has changed: the publication's object may be gone.
-    pub(crate) async fn keep_of_slot(&self, (namespace, cluster): (&str, &str), slot: &Slot) {
-        let scene = Scene::of_slot(slot, format!("{namespace}/{cluster}"), OPERATOR_VERSION, now().wall_ms);
+    pub(crate) async fn keep_of_stored(&self, (namespace, cluster): (&str, &str), stored: &StoredRecord) {
+        let scene =
+            Scene::of_stored(stored, format!("{namespace}/{cluster}"), OPERATOR_VERSION, now().wall_ms);
         tried(namespace, (WITHIN, &PAUSES), || self.keep((namespace, cluster), scene.clone())).await;
     }
 
@@ -149,7 +150,7 @@ async fn put(
     max: usize,
     scene: Scene<'_>,
 ) -> kube::Result<()> {
-    let own = name(&scene.slot.record.operation);
+    let own = name(&scene.stored.record.operation);
     let earlier = maps.get_opt(&own).await?;
     let earlier = earlier.as_ref().and_then(document);
     let receipt = of(scene, earlier.as_ref());

@@ -105,22 +105,22 @@ impl tower_service::Service<Request<Body>> for Maps {
     }
 }
 
-fn slot(operation: u8, phase: Phase, version: u64) -> Slot {
+fn stored(operation: u8, phase: Phase, version: u64) -> StoredRecord {
     let mut record = record_in(phase, 2);
     record.operation = Digest::of_bytes(&[operation]);
-    Slot { record, version }
+    StoredRecord { record, version }
 }
 
 fn name_of(operation: u8) -> String {
     name(&Digest::of_bytes(&[operation]))
 }
 
-async fn keep_one(maps: &Maps, slot: &Slot, max: usize) -> kube::Result<()> {
+async fn keep_one(maps: &Maps, stored: &StoredRecord, max: usize) -> kube::Result<()> {
     put(
         &maps.api(),
         ("analytics", &BTreeMap::new()),
         max,
-        Scene::of_slot(slot, "platform/analytics".into(), "0.1.0", 9),
+        Scene::of_stored(stored, "platform/analytics".into(), "0.1.0", 9),
     )
     .await
 }
@@ -129,12 +129,12 @@ async fn keep_one(maps: &Maps, slot: &Slot, max: usize) -> kube::Result<()> {
 #[tokio::test]
 async fn a_receipt_is_kept_and_what_is_unchanged_is_not_written() {
     let maps = Maps::default();
-    keep_one(&maps, &slot(1, Phase::Completed, 5), 3).await.unwrap();
+    keep_one(&maps, &stored(1, Phase::Completed, 5), 3).await.unwrap();
     let writes = [name_of(1), list_name("analytics")].map(|name| ("PATCH".to_owned(), name));
     assert_eq!(maps.written(), writes);
     let receipt = maps.document(&name_of(1)).unwrap();
     assert_eq!((receipt.record_version, verify(&receipt)), (5, vec![]));
-    keep_one(&maps, &slot(1, Phase::Completed, 5), 3).await.unwrap();
+    keep_one(&maps, &stored(1, Phase::Completed, 5), 3).await.unwrap();
     assert_eq!(maps.written(), []);
 }
 
@@ -142,17 +142,17 @@ async fn a_receipt_is_kept_and_what_is_unchanged_is_not_written() {
 async fn the_last_receipts_of_a_cluster_are_kept_whoever_died_in_between() {
     let maps = Maps::default();
     for operation in 1..=4 {
-        keep_one(&maps, &slot(operation, Phase::Completed, 5), 2).await.unwrap();
+        keep_one(&maps, &stored(operation, Phase::Completed, 5), 2).await.unwrap();
     }
     let mut last = vec![name_of(3), name_of(4)];
     last.sort();
     assert_eq!(maps.names(), last);
     // Dead after the receipt: it is there, and the list does not know it yet.
     let list = maps.0.lock().unwrap().maps[&list_name("analytics")].clone();
-    keep_one(&maps, &slot(5, Phase::Completed, 5), 2).await.unwrap();
+    keep_one(&maps, &stored(5, Phase::Completed, 5), 2).await.unwrap();
     maps.0.lock().unwrap().maps.insert(list_name("analytics"), list);
     maps.written();
-    keep_one(&maps, &slot(5, Phase::Completed, 5), 2).await.unwrap();
+    keep_one(&maps, &stored(5, Phase::Completed, 5), 2).await.unwrap();
     // The oldest is gone by now, which is no trouble.
     let writes = [("DELETE", name_of(3)), ("PATCH", list_name("analytics"))];
     assert_eq!(maps.written(), writes.map(|(verb, name)| (verb.to_owned(), name)));
@@ -165,17 +165,17 @@ async fn the_last_receipts_of_a_cluster_are_kept_whoever_died_in_between() {
 #[tokio::test]
 async fn a_later_version_takes_over_what_an_earlier_one_knew() {
     let maps = Maps::default();
-    keep_one(&maps, &slot(1, Phase::Committed, 3), 2).await.unwrap();
-    keep_one(&maps, &slot(1, Phase::Completed, 6), 2).await.unwrap();
+    keep_one(&maps, &stored(1, Phase::Committed, 3), 2).await.unwrap();
+    keep_one(&maps, &stored(1, Phase::Completed, 6), 2).await.unwrap();
     let versions = |maps: &Maps| {
         maps.document(&name_of(1)).unwrap().history.iter().map(|l| l.version).collect::<Vec<_>>()
     };
     assert_eq!(versions(&maps), [3, 6]);
     // A worker that lags behind.
-    keep_one(&maps, &slot(1, Phase::Committed, 3), 2).await.unwrap();
+    keep_one(&maps, &stored(1, Phase::Committed, 3), 2).await.unwrap();
     assert_eq!(versions(&maps), [3, 6]);
     maps.0.lock().unwrap().maps.get_mut(&name_of(1)).unwrap()["data"][DOCUMENT_KEY] = "spoilt".into();
-    keep_one(&maps, &slot(1, Phase::Completed, 6), 2).await.unwrap();
+    keep_one(&maps, &stored(1, Phase::Completed, 6), 2).await.unwrap();
     assert_eq!(versions(&maps), [6]);
 }
 
@@ -183,7 +183,7 @@ async fn a_later_version_takes_over_what_an_earlier_one_knew() {
 #[tokio::test]
 async fn a_receipt_that_cannot_be_kept_holds_nobody_up() {
     let maps = Maps::default();
-    let slot = slot(1, Phase::Completed, 5);
+    let stored = stored(1, Phase::Completed, 5);
     for (code, tries) in
         [(400, 1), (403, 1), (404, 1), (413, 1), (422, 1), (409, 3), (429, 3), (500, 3), (503, 3)]
     {
@@ -191,7 +191,7 @@ async fn a_receipt_that_cannot_be_kept_holds_nobody_up() {
         let tried_so_far = Cell::new(0);
         let keep = || {
             tried_so_far.set(tried_so_far.get() + 1);
-            keep_one(&maps, &slot, 2)
+            keep_one(&maps, &stored, 2)
         };
         tried("platform", (WITHIN, &[Duration::ZERO; 2]), keep).await;
         assert_eq!(tried_so_far.get(), tries, "{code}");

@@ -14,7 +14,7 @@ type Subscriber = Box<dyn tracing::Subscriber + Send + Sync>;
 
 /// Format of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum LogFormat {
+pub(crate) enum LogFormat {
     /// Human-readable text.
     Text,
     /// One JSON object per line.

@@ -22,7 +22,7 @@ use publication_protocol::types::identity::Action;
 use publication_protocol::types::phase::Phase;
 use strum::VariantArray;
 
-/// From a catalog change on one member to a person's decision after days.
+/// From a catalog change on one replica to a person's decision after days.
 const PHASE_BUCKETS_SECONDS: [f64; 14] =
     [0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0, 900.0, 3600.0, 86_400.0];
 

@@ -8,17 +8,17 @@ use publication_operator::cli::doctor::screen;
 use publication_operator::cli::doctor::selftest::Done;
 use publication_operator::cli::output::{Format, render};
 use publication_operator::clickhouse::catalog::checkup::Checkup;
-use publication_operator::clickhouse::catalog::probe::{EndpointProbe, Facade, ServerProbe};
+use publication_operator::clickhouse::catalog::probe::{ControlTableDefinition, EndpointProbe, ServerProbe};
 use publication_operator::presentation::note::{Level, Note};
 use publication_protocol::admission::preflight::rights::Right;
 use publication_protocol::admission::preflight::{FailedRead, Grant};
-use publication_protocol::authority::control_table::{FacadeBinding, bootstrap_operation};
+use publication_protocol::authority::control_table::{ControlTableBinding, bootstrap_operation};
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::observation::backlog::{Backlog, EntryState};
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
-use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
+use publication_protocol::observation::inventory::{ClusterRow, Inventory, Replica};
 use publication_protocol::observation::queue::{ExceptionText, QueueRow};
+use publication_protocol::observation::replicas::{ReplicaAnswer, ReplicasAnswer};
 use publication_protocol::record::VersionedRow;
 use publication_protocol::types::identity::{Action, CorrelationToken, Random, RootId, ServerUuid};
 use serde_json::{Value, json};
@@ -74,9 +74,9 @@ fn view(at: u32) -> Vec<ClusterRow> {
 }
 
 fn inventory() -> Inventory {
-    let member =
-        |n| Member { shard: 1, replica: n, host: format!("ch-{n}.ch"), port: 9000, server_uuid: server(n) };
-    Inventory { cluster: "main".into(), members: vec![member(1), member(2)] }
+    let replica =
+        |n| Replica { shard: 1, number: n, host: format!("ch-{n}.ch"), port: 9000, server_uuid: server(n) };
+    Inventory { cluster: "main".into(), replicas: vec![replica(1), replica(2)] }
 }
 
 fn everything() -> Grant {
@@ -93,7 +93,7 @@ fn everything() -> Grant {
 }
 
 fn binding_row() -> VersionedRow {
-    VersionedRow { row: FacadeBinding::of(&inventory()).encode(), version: 0 }
+    VersionedRow { row: ControlTableBinding::of(&inventory()).encode(), version: 0 }
 }
 
 fn probe(n: u32) -> EndpointProbe {
@@ -105,7 +105,7 @@ fn probe(n: u32) -> EndpointProbe {
         uptime_s: 60,
         view: view(n),
         control_database_engine: Some("Atomic".into()),
-        facades: vec![Facade::expected(DATABASE, root())],
+        control_tables: vec![ControlTableDefinition::expected(DATABASE, root())],
         ddl_entry_format_version: Some(6),
         ddl_queue_settings: Some("Map(String, String)".into()),
     };
@@ -113,7 +113,7 @@ fn probe(n: u32) -> EndpointProbe {
 }
 
 fn healthy() -> Seen {
-    let answer = |n| MemberAnswer {
+    let answer = |n| ReplicaAnswer {
         server_uuid: server(n),
         server_version: "26.9.1.1".into(),
         view: view(n),
@@ -127,7 +127,7 @@ fn healthy() -> Seen {
         object: Some(object(|_| ())),
         notes: vec![],
         probes: vec![probe(1), probe(2)],
-        through: Some(MembersAnswer { members: vec![answer(1), answer(2)], failures: vec![] }),
+        through: Some(ReplicasAnswer { replicas: vec![answer(1), answer(2)], failures: vec![] }),
         binding: Some(AuthorityRead {
             rows: [1, 2].map(|n| (server(n), Some(binding_row()))).into(),
             ..AuthorityRead::default()
@@ -165,7 +165,7 @@ fn one_silent_member_blocks_and_none_at_all_cannot_be_told() {
     let mut seen = healthy();
     seen.probes[1].answer = Err(ReadFailure::Unavailable);
     seen.through =
-        Some(MembersAnswer { members: vec![], failures: vec![(label(1), ReadFailure::Unavailable)] });
+        Some(ReplicasAnswer { replicas: vec![], failures: vec![(label(1), ReadFailure::Unavailable)] });
     seen.binding.as_mut().unwrap().rows.truncate(1);
     seen.binding.as_mut().unwrap().failures.push((label(2), ReadFailure::Unavailable));
     let unread =
@@ -197,11 +197,11 @@ fn a_cluster_that_is_being_deleted_takes_nothing_new() {
 #[test]
 fn a_facade_that_is_gone_blocks_and_one_that_is_to_be_made_is_waited_for() {
     let mut seen = healthy();
-    of(&mut seen, 2).facades.clear();
+    of(&mut seen, 2).control_tables.clear();
     seen.binding.as_mut().unwrap().failures.push((label(2), ReadFailure::NoTable));
     insta::assert_snapshot!("facade_partly", screen::table(&judged(&seen, Verdict::Waiting, 2)));
 
-    of(&mut seen, 1).facades.clear();
+    of(&mut seen, 1).control_tables.clear();
     let lost = judged(&seen, Verdict::Blocked, 1);
     insta::assert_snapshot!("facade_lost", screen::table(&lost));
 
@@ -210,12 +210,12 @@ fn a_facade_that_is_gone_blocks_and_one_that_is_to_be_made_is_waited_for() {
 
     let mut seen = healthy();
     let other = RootId::draw(&Random([4; 32]));
-    of(&mut seen, 2).facades = vec![Facade::expected(DATABASE, other)];
+    of(&mut seen, 2).control_tables = vec![ControlTableDefinition::expected(DATABASE, other)];
     let two = judged(&seen, Verdict::Blocked, 1);
     assert_eq!((two.checks[0].rule, two.checks[0].check), ("B-5", Some("facade")));
 }
 
-/// The queue tells why the facade is not there; the object's status may be older, or of another operator.
+/// The queue tells why the control table is not there; the object's status may be older, or of another operator.
 // proves: B-4, B-6
 #[test]
 fn a_facade_that_could_not_be_created_says_why() {
@@ -223,7 +223,7 @@ fn a_facade_that_could_not_be_created_says_why() {
     seen.object = Some(object(|o| {
         o["status"] = json!({"observedGeneration": 2, "facadeRoot": root().to_string()});
     }));
-    seen.probes.iter_mut().for_each(|probe| probe.answer.as_mut().unwrap().facades.clear());
+    seen.probes.iter_mut().for_each(|probe| probe.answer.as_mut().unwrap().control_tables.clear());
     let read = seen.binding.as_mut().unwrap();
     (read.rows, read.failures) = (vec![], [1, 2].map(|n| (label(n), ReadFailure::NoTable)).into());
     let token = CorrelationToken::draw(bootstrap_operation(root()), Action::Bootstrap, 0, &Random([9; 32]));
@@ -260,13 +260,13 @@ fn the_binding_is_this_clusters_and_read_alike() {
     seen.binding.as_mut().unwrap().rows[1].1 = None;
     let stale = judged(&seen, Verdict::Waiting, 2);
     assert_eq!(
-        (stale.checks[0].rule, stale.checks[0].members.as_slice()),
+        (stale.checks[0].rule, stale.checks[0].replicas.as_slice()),
         ("C-13", &["ch-2.ch:9000 (replica 2)".to_owned()][..])
     );
 
     let mut other = inventory();
-    other.members.truncate(1);
-    let row = VersionedRow { row: FacadeBinding::of(&other).encode(), version: 3 };
+    other.replicas.truncate(1);
+    let row = VersionedRow { row: ControlTableBinding::of(&other).encode(), version: 3 };
     for (_, found) in &mut seen.binding.as_mut().unwrap().rows {
         *found = Some(row.clone());
     }
@@ -286,7 +286,7 @@ fn everything_that_is_wrong_is_said_at_once() {
         of(&mut seen, n).view[1].shard = 2;
     }
     let rows = seen.through.as_mut().unwrap();
-    rows.members.iter_mut().for_each(|member| member.view[1].shard = 2);
+    rows.replicas.iter_mut().for_each(|replica| replica.view[1].shard = 2);
     insta::assert_snapshot!("much_wrong", screen::table(&judged(&seen, Verdict::Blocked, 1)));
 }
 

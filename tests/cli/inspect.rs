@@ -8,15 +8,15 @@ use publication_operator::cli::adjudicate::{
 use publication_operator::cli::inspect::report::{self, Report};
 use publication_operator::cli::inspect::{Found, screen};
 use publication_operator::cli::output::{Format, render};
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
-use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
+use publication_protocol::observation::inventory::{ClusterRow, Inventory, Replica};
 use publication_protocol::observation::queue::{Binding, ExceptionText, QueueRow, Receipt};
+use publication_protocol::observation::replicas::{ReplicaAnswer, ReplicasAnswer};
 use publication_protocol::record::{
-    Dispatch, Ending, Extension, Fence, Owner, Payload, Recent, Record, SCHEMA_VERSION, Slot, VerdictNote,
-    VersionedRow,
+    Dispatch, Ending, Extension, Fence, Owner, Payload, Recent, Record, SCHEMA_VERSION, StoredRecord,
+    VerdictNote, VersionedRow,
 };
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::identity::{
@@ -33,9 +33,9 @@ fn server(n: u32) -> ServerUuid {
 }
 
 fn inventory() -> Inventory {
-    let member =
-        |n| Member { shard: 1, replica: n, host: format!("ch-{n}"), port: 9000, server_uuid: server(n) };
-    Inventory { cluster: "main".into(), members: vec![member(1), member(2)] }
+    let replica =
+        |n| Replica { shard: 1, number: n, host: format!("ch-{n}"), port: 9000, server_uuid: server(n) };
+    Inventory { cluster: "main".into(), replicas: vec![replica(1), replica(2)] }
 }
 
 fn generation(n: u64, printed: &[u8]) -> GenerationIdentity {
@@ -115,7 +115,7 @@ fn partial() -> Record {
     }
 }
 
-fn answer(at: u32, tables: &[(&str, TableFact)]) -> MemberAnswer {
+fn answer(at: u32, tables: &[(&str, TableFact)]) -> ReplicaAnswer {
     let row = |n: u32| ClusterRow {
         shard: 1,
         replica: n,
@@ -124,7 +124,7 @@ fn answer(at: u32, tables: &[(&str, TableFact)]) -> MemberAnswer {
         is_local: n == at,
         internal_replication: Some(true),
     };
-    MemberAnswer {
+    ReplicaAnswer {
         server_uuid: server(at),
         server_version: "26.9".into(),
         view: vec![row(1), row(2)],
@@ -135,11 +135,11 @@ fn answer(at: u32, tables: &[(&str, TableFact)]) -> MemberAnswer {
     }
 }
 
-fn afresh(record: Record, members: Vec<MemberAnswer>, rows: Vec<QueueRow>) -> Inspection {
+fn afresh(record: Record, replicas: Vec<ReplicaAnswer>, rows: Vec<QueueRow>) -> Inspection {
     Inspection {
-        slot: Slot { record, version: 17 },
+        stored: StoredRecord { record, version: 17 },
         rows: Some(rows),
-        members: MembersAnswer { members, failures: vec![] },
+        replicas: ReplicasAnswer { replicas, failures: vec![] },
         inventory: Ok(inventory()),
         running: None,
         deadlines_past: false,
@@ -147,7 +147,7 @@ fn afresh(record: Record, members: Vec<MemberAnswer>, rows: Vec<QueueRow>) -> In
 }
 
 fn report_of(seen: Inspection) -> Report {
-    report::of("platform/analytics".into(), "shop", "orders", &Found::Slot(Box::new(seen)))
+    report::of("platform/analytics".into(), "shop", "orders", &Found::StoredRecord(Box::new(seen)))
 }
 
 fn screen_of(seen: Inspection) -> String {
@@ -163,11 +163,11 @@ fn new() -> TableFact {
 }
 
 fn partial_terminal() -> Inspection {
-    let members = vec![
+    let replicas = vec![
         answer(1, &[("orders", new()), (CANDIDATE, old())]),
         answer(2, &[("orders", old()), (CANDIDATE, new())]),
     ];
-    afresh(partial(), members, vec![])
+    afresh(partial(), replicas, vec![])
 }
 
 #[test]
@@ -184,13 +184,13 @@ fn the_same_as_json_and_yaml() {
 
 #[test]
 fn nothing_was_ever_published_there() {
-    let of = |members: Vec<MemberAnswer>, silent: &[&str]| {
+    let of = |replicas: Vec<ReplicaAnswer>, silent: &[&str]| {
         let failures = silent.iter().map(|at| ((*at).to_owned(), ReadFailure::Unavailable)).collect();
-        let found = Found::NoSlot(MembersAnswer { members, failures });
+        let found = Found::NoRecord(ReplicasAnswer { replicas, failures });
         report::of("platform/analytics".into(), "shop", "orders", &found)
     };
     let absent = [1, 2].map(|at| answer(at, &[("orders", TableFact::Absent)]));
-    let nowhere = absent.clone().map(|member| MemberAnswer { database_engine: None, ..member });
+    let nowhere = absent.clone().map(|replica| ReplicaAnswer { database_engine: None, ..replica });
     let partly = vec![answer(1, &[("orders", old())]), absent[1].clone()];
     let screens = [
         of(absent.to_vec(), &[]),
@@ -218,7 +218,7 @@ fn row(record: &Record, host: &str, status: &str) -> QueueRow {
     }
 }
 
-/// In flight; one member does not answer, and the other one has strange tables.
+/// In flight; one replica does not answer, and the other one has strange tables.
 #[test]
 fn doubtful_members() {
     let mut record = partial();
@@ -226,9 +226,9 @@ fn doubtful_members() {
     record.payload.dispatches[0].entry = None;
     let rows = vec![row(&record, "ch-1", "Finished"), row(&record, "ch-2", "Inactive")];
     let view = TableFact::Other(NotAGeneration::Engine("View".into()));
-    let members = vec![answer(1, &[("orders", table(generation(2, b"printed"))), (CANDIDATE, view)])];
-    let mut seen = afresh(record, members, rows);
-    seen.members.failures.push(("ch-2:8443".into(), ReadFailure::Unavailable));
+    let replicas = vec![answer(1, &[("orders", table(generation(2, b"printed"))), (CANDIDATE, view)])];
+    let mut seen = afresh(record, replicas, rows);
+    seen.replicas.failures.push(("ch-2:8443".into(), ReadFailure::Unavailable));
     seen.inventory =
         Err(publication_protocol::observation::unread::read_failure("ch-2:8443", ReadFailure::Unavailable));
     insta::assert_snapshot!(screen_of(seen));
@@ -266,8 +266,8 @@ fn a_fenced_slot() {
         at_ms: 1,
     });
     let rows = vec![row(&record, "ch-1", "Active")];
-    let members = [1, 2].map(|at| answer(at, &[("orders", old()), (CANDIDATE, TableFact::Absent)]));
-    insta::assert_snapshot!(screen_of(afresh(record, members.to_vec(), rows)));
+    let replicas = [1, 2].map(|at| answer(at, &[("orders", old()), (CANDIDATE, TableFact::Absent)]));
+    insta::assert_snapshot!(screen_of(afresh(record, replicas.to_vec(), rows)));
 }
 
 fn spec(decision: Word, name: Option<&str>) -> PublicationVerdictSpec {
@@ -300,15 +300,15 @@ fn questions() {
     assert!(consequence(Word::NotApplied, Some("PREPARED")).contains("will take the record again"));
 }
 
-/// A member more than the facade is bound to.
+/// A replica more than the control table is bound to.
 #[test]
 fn rebound_without_a_slot() {
     let (now, mut before) = (inventory(), inventory());
-    before.members.truncate(1);
-    let row = FacadeBinding { schema: 1, ..FacadeBinding::of(&before) }.encode();
+    before.replicas.truncate(1);
+    let row = ControlTableBinding { schema: 1, ..ControlTableBinding::of(&before) }.encode();
     let binding = VersionedRow { row, version: 4 };
     let answer = Answer {
-        slot: None,
+        stored: None,
         binding: Some(binding_view("platform/analytics", &binding, &now)),
         spec: PublicationVerdictSpec {
             database: None,
@@ -325,7 +325,7 @@ fn rebound_without_a_slot() {
 
 fn decided(decision: Word) -> Answer {
     Answer {
-        slot: Some(report_of(partial_terminal())),
+        stored: Some(report_of(partial_terminal())),
         binding: None,
         consequence: consequence(decision, None),
         namespace: "platform".into(),
@@ -370,7 +370,7 @@ fn no_token_is_shown() {
     let seen = partial_terminal();
     let report = report_of(seen.clone());
     let json = render(&report, Format::Json, screen::table).unwrap();
-    let record = &seen.slot.record;
+    let record = &seen.stored.record;
     assert!(!json.contains(record.payload.dispatches[0].token.as_str()));
     assert!(!json.contains(&record.fence.to_string()));
 }

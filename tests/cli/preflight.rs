@@ -1,17 +1,17 @@
 //! `plan` says everything at once: what preflight finds stands beside what merely waits.
 #![allow(clippy::panic, clippy::unwrap_used)]
 
-use super::support::{CANDIDATE, Slots, TARGET, answer, preflighted, server};
+use super::support::{CANDIDATE, Records, TARGET, answer, preflighted, server};
 use publication_operator::planner::assemble::assemble;
 use publication_operator::planner::report::Verdict;
 use publication_operator::planner::screen::table as shown;
 use publication_operator::presentation::note::Level;
 use publication_protocol::admission::preflight::{
-    Definition, Grant, Limits, MemberFacts, Policy, PreflightAnswer, ReplicaSet, TableUse,
+    Definition, Grant, Limits, Policy, PreflightAnswer, ReplicaFacts, ReplicaSet, TableUse,
 };
 use publication_protocol::observation::backlog::{Backlog, EntryState};
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::sql::parse::TableName;
 
 fn name(database: &str, table: &str) -> TableName {
@@ -31,7 +31,7 @@ fn grant(grantee: &str, access: &str) -> Grant {
     }
 }
 
-fn member(at: u32) -> MemberFacts {
+fn replica(at: u32) -> ReplicaFacts {
     let bears = |table: &str| ReplicaSet {
         table: table.into(),
         own: format!("r{at}"),
@@ -39,7 +39,7 @@ fn member(at: u32) -> MemberFacts {
         names: vec!["r1".into(), "r2".into()],
     };
     let is = |name: &str| TableUse { name: name.into(), bytes: 1_000, loading_dependents: vec![] };
-    MemberFacts {
+    ReplicaFacts {
         server_uuid: server(at),
         server_version: "26.9.1.1".into(),
         definitions: vec![],
@@ -61,9 +61,9 @@ fn member(at: u32) -> MemberFacts {
 
 fn clear() -> PreflightAnswer {
     PreflightAnswer {
-        members: vec![member(1), member(2)],
+        replicas: vec![replica(1), replica(2)],
         failures: vec![],
-        facade: name("publication", "publication_authority"),
+        control_table: name("publication", "publication_authority"),
         backlog: vec![],
     }
 }
@@ -71,13 +71,13 @@ fn clear() -> PreflightAnswer {
 /// Everything that preflight can find.
 fn obstructed() -> PreflightAnswer {
     let mut facts = clear();
-    for member in &mut facts.members {
+    for replica in &mut facts.replicas {
         let text = "CREATE VIEW shop.daily (`id` UInt64) AS SELECT id FROM shop.orders";
         let view =
             Definition { name: name("shop", "daily"), engine: "View".into(), create_query: text.into() };
-        member.definitions.push(view);
+        replica.definitions.push(view);
     }
-    let second = &mut facts.members[1];
+    let second = &mut facts.replicas[1];
     second.policies.push(Policy { name: "tenant".into(), table: TARGET.into(), effect: "1".into() });
     let column = Grant {
         database: Some("shop".into()),
@@ -95,7 +95,7 @@ fn obstructed() -> PreflightAnswer {
     facts
 }
 
-/// One entry is unfinished on both members; the second has a younger one as well.
+/// One entry is unfinished on both replicas; the second has a younger one as well.
 fn backlog() -> Vec<Backlog> {
     let of = |entry: &str, host: &str, age_s| Backlog {
         entry: entry.into(),
@@ -112,16 +112,16 @@ fn backlog() -> Vec<Backlog> {
     ]
 }
 
-fn unhealthy() -> MembersAnswer {
-    let mut members = answer(true);
-    members.members[0].health.as_mut().unwrap().queue_size = 3;
-    members
+fn unhealthy() -> ReplicasAnswer {
+    let mut replicas = answer(true);
+    replicas.replicas[0].health.as_mut().unwrap().queue_size = 3;
+    replicas
 }
 
 // proves: B-4, B-7, B-8, B-9, K04, K08, K17, K19, K21
 #[test]
 fn one_thing_that_waits_hides_nothing_that_preflight_finds() {
-    let report = assemble(preflighted(&Slots::Never, unhealthy(), obstructed()));
+    let report = assemble(preflighted(&Records::Never, unhealthy(), obstructed()));
     assert_eq!((report.verdict, report.verdict.exit_code()), (Verdict::Blocked, 1));
     for part in [
         "queue_size = 3",
@@ -140,13 +140,13 @@ fn one_thing_that_waits_hides_nothing_that_preflight_finds() {
     insta::assert_snapshot!(shown(&report));
 }
 
-/// K13: the oldest entry of each member, named once with those who have it; it holds nothing back.
+/// K13: the oldest entry of each replica, named once with those who have it; it holds nothing back.
 // proves: D-2
 #[test]
 fn an_older_entry_is_told_and_holds_nothing_back() {
     for (answer, verdict) in [(answer(true), Verdict::Admissible), (unhealthy(), Verdict::Waiting)] {
         let facts = PreflightAnswer { backlog: backlog(), ..clear() };
-        let report = assemble(preflighted(&Slots::Never, answer, facts));
+        let report = assemble(preflighted(&Records::Never, answer, facts));
         let older: Vec<_> =
             report.findings.iter().filter(|note| note.message.starts_with("DDL queue")).collect();
         let [older] = older.as_slice() else { panic!("{:?}", report.findings) };
@@ -160,19 +160,19 @@ fn an_older_entry_is_told_and_holds_nothing_back() {
 // proves: B-7, B-9
 #[test]
 fn a_missing_candidate_is_said_once_beside_the_dependents() {
-    let mut members = answer(true);
-    members.members[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
-    members.members[1].health = None;
-    members.members[1].count = None;
+    let mut replicas = answer(true);
+    replicas.replicas[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
+    replicas.replicas[1].health = None;
+    replicas.replicas[1].count = None;
     let mut facts = clear();
-    facts.members[1].tables.pop();
-    facts.members[1].replicas.pop();
-    facts.members[1].policies.push(Policy {
+    facts.replicas[1].tables.pop();
+    facts.replicas[1].replicas.pop();
+    facts.replicas[1].policies.push(Policy {
         name: "tenant".into(),
         table: TARGET.into(),
         effect: "1".into(),
     });
-    let report = assemble(preflighted(&Slots::Never, members, facts));
+    let report = assemble(preflighted(&Records::Never, replicas, facts));
     let codes: Vec<_> = report.findings.iter().filter_map(|note| note.code).collect();
     assert_eq!(codes, ["CANDIDATE_INVALID", "DEPENDENTS_PRESENT"], "{:?}", report.findings);
 }

@@ -5,16 +5,16 @@ use super::support::completed;
 use publication_operator::cli::output::{Format, render};
 use publication_operator::cli::receipt::report::{Report, Verdict};
 use publication_operator::cli::receipt::screen;
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::receipt::{self, Document, Look, Scene, compare, verify};
-use publication_protocol::record::Slot;
+use publication_protocol::record::StoredRecord;
 
-fn slot() -> Slot {
-    Slot { record: completed(), version: 5 }
+fn stored() -> StoredRecord {
+    StoredRecord { record: completed(), version: 5 }
 }
 
 fn document() -> Document {
-    let slot = slot();
+    let stored = stored();
     let look = |version, phase, class: &str| Look {
         at_ms: 1_796_000_000_000 + version,
         version,
@@ -31,8 +31,8 @@ fn document() -> Document {
         look(4, Phase::DropDispatching, "Cleanup"),
         look(5, Phase::Completed, "Cleanup"),
     ];
-    let scene = Scene::of_slot(&slot, "platform/analytics".into(), "0.1.0", 1_796_000_000_009);
-    let servers = slot.record.payload.inventory.members.iter();
+    let scene = Scene::of_stored(&stored, "platform/analytics".into(), "0.1.0", 1_796_000_000_009);
+    let servers = stored.record.payload.inventory.replicas.iter();
     let server_versions = servers.map(|m| (m.server_uuid.clone(), "24.8.4.1".to_owned())).collect();
     receipt::of(Scene { history, server_versions, ..scene }, None)
 }
@@ -60,10 +60,10 @@ fn what_is_said_of_a_receipt() {
     changed.account.dispatches.pop();
     show(&Report::offline(&document, &verify(&changed.sealed())), 1);
     show(&Report::unreadable(&Document::parse("{}").unwrap_err()), 1);
-    let silent = compare(&document, Some(&slot()), &MembersAnswer::default());
+    let silent = compare(&document, Some(&stored()), &ReplicasAnswer::default());
     show(&Report::live(&document, &silent), 2);
     show(&Report::live(&document, &Default::default()), 0);
-    let lost = compare(&document, None, &MembersAnswer::default());
+    let lost = compare(&document, None, &ReplicasAnswer::default());
     show(&Report::live(&document, &lost), 1);
     insta::assert_snapshot!(screens);
     insta::assert_snapshot!(

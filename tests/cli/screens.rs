@@ -2,7 +2,7 @@
 #![allow(clippy::panic, clippy::unwrap_used)]
 
 use super::support::{
-    CANDIDATE, Slots, TARGET, answer, intent, manifest, object, root_finding, seen, status_of, unanswered,
+    CANDIDATE, Records, TARGET, answer, intent, manifest, object, root_finding, seen, status_of, unanswered,
 };
 use publication_operator::api::ErrorStatus;
 use publication_operator::cli::explain::{explain, list, table as explain_table};
@@ -24,7 +24,7 @@ fn shown(report: &Report) -> String {
 
 #[test]
 fn plan_admissible() {
-    let report = assemble(seen(&Slots::Never, answer(true)));
+    let report = assemble(seen(&Records::Never, answer(true)));
     assert_eq!((report.verdict, report.verdict.exit_code()), (Verdict::Admissible, 0));
     insta::assert_snapshot!("plan_admissible", shown(&report));
     insta::assert_snapshot!(
@@ -39,7 +39,7 @@ fn plan_admissible() {
 
 #[test]
 fn plan_of_an_absent_target_is_one_rename() {
-    let report = assemble(seen(&Slots::Over, answer(false)));
+    let report = assemble(seen(&Records::Over, answer(false)));
     assert_eq!((report.verdict, report.findings[0].level), (Verdict::Admissible, Level::Warn));
     assert!(report.findings[0].message.contains("does not exist on any replica. RENAME will create it"));
     insta::assert_snapshot!(shown(&report));
@@ -47,21 +47,21 @@ fn plan_of_an_absent_target_is_one_rename() {
 
 #[test]
 fn plan_blocked_names_member_rule_and_remedy_and_who_holds_the_slot() {
-    let mut members = answer(true);
-    members.members[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
-    members.members[1].health = None;
-    members.members[1].count = None;
-    let report = assemble(seen(&Slots::Held(Phase::InProgress), members));
+    let mut replicas = answer(true);
+    replicas.replicas[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
+    replicas.replicas[1].health = None;
+    replicas.replicas[1].count = None;
+    let report = assemble(seen(&Records::Held(Phase::InProgress), replicas));
     assert_eq!((report.verdict, report.verdict.exit_code()), (Verdict::Blocked, 1));
     insta::assert_snapshot!(shown(&report));
 }
 
 #[test]
 fn plan_waiting_for_a_candidate() {
-    let mut members = answer(true);
-    members.members[0].health.as_mut().unwrap().queue_size = 7;
-    members.members[1].count = Some(4);
-    let report = assemble(seen(&Slots::Never, members));
+    let mut replicas = answer(true);
+    replicas.replicas[0].health.as_mut().unwrap().queue_size = 7;
+    replicas.replicas[1].count = Some(4);
+    let report = assemble(seen(&Records::Never, replicas));
     assert_eq!((report.verdict, report.verdict.exit_code()), (Verdict::Waiting, 2));
     insta::assert_snapshot!(shown(&report));
 }
@@ -75,21 +75,21 @@ fn plan_could_not_tell() {
 
 #[test]
 fn plan_of_what_was_done_already() {
-    let report = assemble(seen(&Slots::Own(Phase::Completed), answer(true)));
+    let report = assemble(seen(&Records::Own(Phase::Completed), answer(true)));
     assert_eq!((report.verdict, report.statements.len()), (Verdict::Done, 0));
     insta::assert_snapshot!(shown(&report));
 }
 
 #[test]
 fn plan_of_what_is_under_way() {
-    let report = assemble(seen(&Slots::Own(Phase::RetirePending), answer(true)));
+    let report = assemble(seen(&Records::Own(Phase::RetirePending), answer(true)));
     assert_eq!((report.verdict, report.statements.len()), (Verdict::Waiting, 0));
     insta::assert_snapshot!(shown(&report));
 }
 
 #[test]
 fn plan_of_what_is_blocked_itself_does_not_say_that_it_goes_on() {
-    let mut found = seen(&Slots::Own(Phase::InProgress), answer(true));
+    let mut found = seen(&Records::Own(Phase::InProgress), answer(true));
     let message = "member 1 runs the new generation, member 2 the old one".to_owned();
     found.stopped = Some(ErrorStatus { code: "PARTIAL_TERMINAL".into(), message, ..ErrorStatus::default() });
     let report = assemble(found);
@@ -101,7 +101,7 @@ fn plan_of_what_is_blocked_itself_does_not_say_that_it_goes_on() {
 
 #[test]
 fn plan_on_a_cluster_without_facade() {
-    let mut found = seen(&Slots::Never, answer(true));
+    let mut found = seen(&Records::Never, answer(true));
     found.review = None;
     found.read = None;
     found.notes = vec![Note::of(&root_finding(), false)];
@@ -202,45 +202,45 @@ fn plan_of_a_file_without_a_publication() {
 /// The database is missing; and a candidate that is both spent and missing is built under a fresh name.
 #[test]
 fn remedies_fit_what_was_found() {
-    let mut members = answer(true);
-    for member in &mut members.members {
-        member.database_engine = None;
+    let mut replicas = answer(true);
+    for replica in &mut replicas.replicas {
+        replica.database_engine = None;
     }
-    let report = assemble(seen(&Slots::Never, members));
+    let report = assemble(seen(&Records::Never, replicas));
     let database = report.findings.iter().find(|f| f.rule == "B-3").unwrap();
     assert!(database.remedy.as_deref().unwrap().starts_with("Create the database"), "{database:?}");
 
-    let mut members = answer(true);
-    for member in &mut members.members {
-        member.tables.insert(CANDIDATE.into(), TableFact::Absent);
-        member.health = None;
-        member.count = None;
+    let mut replicas = answer(true);
+    for replica in &mut replicas.replicas {
+        replica.tables.insert(CANDIDATE.into(), TableFact::Absent);
+        replica.health = None;
+        replica.count = None;
     }
-    let report = assemble(seen(&Slots::Spent, members));
+    let report = assemble(seen(&Records::Spent, replicas));
     insta::assert_snapshot!("plan_of_a_candidate_both_spent_and_missing", shown(&report));
     let remedies = report.findings.iter().filter(|f| f.level == Level::Block).map(|f| f.remedy.clone());
     assert!(remedies.into_iter().all(|r| r.unwrap().starts_with("Give the candidate a new suffix")));
 }
 
-/// What is alike on several members is one finding that names them, in the order of the replicas.
+/// What is alike on several replicas is one finding that names them, in the order of the replicas.
 #[test]
 fn a_finding_names_its_members_once() {
-    let mut members = answer(true);
-    for member in &mut members.members {
-        member.health.as_mut().unwrap().queue_size = 7;
+    let mut replicas = answer(true);
+    for replica in &mut replicas.replicas {
+        replica.health.as_mut().unwrap().queue_size = 7;
     }
-    members.members.reverse();
-    let report = assemble(seen(&Slots::Never, members));
+    replicas.replicas.reverse();
+    let report = assemble(seen(&Records::Never, replicas));
     let queue = report.findings.iter().filter(|f| f.message.contains("queue_size"));
-    assert_eq!(queue.map(|f| f.members.len()).collect::<Vec<_>>(), [2], "{:?}", report.findings);
+    assert_eq!(queue.map(|f| f.replicas.len()).collect::<Vec<_>>(), [2], "{:?}", report.findings);
     insta::assert_snapshot!("plan_the_same_on_every_member", shown(&report));
 
-    let mut members = answer(true);
-    let other = members.members[1].tables[CANDIDATE].clone();
-    members.members[1].tables.insert(TARGET.into(), other);
-    let report = assemble(seen(&Slots::Never, members));
+    let mut replicas = answer(true);
+    let other = replicas.replicas[1].tables[CANDIDATE].clone();
+    replicas.replicas[1].tables.insert(TARGET.into(), other);
+    let report = assemble(seen(&Records::Never, replicas));
     let differs = report.findings.iter().find(|f| f.code == Some("TARGET_INVALID")).unwrap();
-    assert_eq!(differs.members.len(), 2, "it compares them: {differs:?}");
+    assert_eq!(differs.replicas.len(), 2, "it compares them: {differs:?}");
 }
 
 #[test]

@@ -5,15 +5,15 @@ use publication_operator::api::ClusterPublication;
 use publication_operator::planner::assemble::Seen;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::{PreflightAnswer, Subject};
-use publication_protocol::authority::control_table::FacadeSeen;
+use publication_protocol::authority::control_table::ControlTableSeen;
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::review;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{GenerationIdentity, TableFact};
-use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
-use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer};
+use publication_protocol::observation::inventory::{ClusterRow, Inventory, Replica};
 use publication_protocol::observation::queue::{Binding, Receipt};
+use publication_protocol::observation::replicas::{Health, ReplicaAnswer, ReplicasAnswer};
 use publication_protocol::record::{
     Dispatch, Extension, Owner, Payload, Record, SCHEMA_VERSION, VersionedRow,
 };
@@ -77,9 +77,9 @@ pub fn names() -> Names {
     Names::new("main", "shop", TARGET, CANDIDATE).unwrap()
 }
 
-/// Two healthy members, with or without a target.
-pub fn answer(target: bool) -> MembersAnswer {
-    let member = |at: u32| MemberAnswer {
+/// Two healthy replicas, with or without a target.
+pub fn answer(target: bool) -> ReplicasAnswer {
+    let replica = |at: u32| ReplicaAnswer {
         server_uuid: server(at),
         server_version: "26.9.1.1".into(),
         view: (1..=2)
@@ -106,7 +106,7 @@ pub fn answer(target: bool) -> MembersAnswer {
         }),
         count: Some(5),
     };
-    MembersAnswer { members: vec![member(1), member(2)], failures: vec![] }
+    ReplicasAnswer { replicas: vec![replica(1), replica(2)], failures: vec![] }
 }
 
 pub fn intent() -> Intent {
@@ -143,8 +143,8 @@ pub fn intent() -> Intent {
     }
 }
 
-/// What lies in the slot.
-pub enum Slots {
+/// What lies in the record.
+pub enum Records {
     Never,
     /// Another operation, completed, under an older candidate.
     Over,
@@ -156,32 +156,32 @@ pub enum Slots {
     Own(Phase),
 }
 
-fn read(slots: &Slots) -> AuthorityRead {
-    let row = match slots {
-        Slots::Never => None,
-        Slots::Over => Some(record(Phase::Completed, "orders__pub_20261129", false)),
-        Slots::Spent => Some(record(Phase::Completed, CANDIDATE, false)),
-        Slots::Held(phase) => Some(record(*phase, "orders__pub_20261129", false)),
-        Slots::Own(phase) => Some(record(*phase, CANDIDATE, true)),
+fn read(records: &Records) -> AuthorityRead {
+    let row = match records {
+        Records::Never => None,
+        Records::Over => Some(record(Phase::Completed, "orders__pub_20261129", false)),
+        Records::Spent => Some(record(Phase::Completed, CANDIDATE, false)),
+        Records::Held(phase) => Some(record(*phase, "orders__pub_20261129", false)),
+        Records::Own(phase) => Some(record(*phase, CANDIDATE, true)),
     };
     let row = row.map(|record| VersionedRow { row: record.encode(), version: 12 });
-    let facade = |n| (server(n), FacadeSeen::of("publication", intent().root, &inventory()));
+    let control_table = |n| (server(n), ControlTableSeen::of("publication", intent().root, &inventory()));
     AuthorityRead {
         rows: vec![(server(1), row.clone()), (server(2), row)],
-        facades: vec![facade(1), facade(2)],
+        control_tables: vec![control_table(1), control_table(2)],
         failures: vec![],
     }
 }
 
 fn inventory() -> Inventory {
-    let members = (1..=2).map(|n| Member {
+    let replicas = (1..=2).map(|n| Replica {
         shard: 1,
-        replica: n,
+        number: n,
         host: format!("ch-{n}.ch"),
         port: 9000,
         server_uuid: server(n),
     });
-    Inventory { cluster: "main".into(), members: members.collect() }
+    Inventory { cluster: "main".into(), replicas: replicas.collect() }
 }
 
 fn record(phase: Phase, candidate: &str, own: bool) -> Record {
@@ -247,8 +247,8 @@ fn record(phase: Phase, candidate: &str, own: bool) -> Record {
 }
 
 /// As `plan` would have read it.
-pub fn seen(slots: &Slots, answer: MembersAnswer) -> Seen {
-    let (intent, read) = (intent(), read(slots));
+pub fn seen(records: &Records, answer: ReplicasAnswer) -> Seen {
+    let (intent, read) = (intent(), read(records));
     let review = review(&intent, &read, None, &answer, None);
     Seen {
         publication: "shop/orders-20261130".into(),
@@ -256,7 +256,7 @@ pub fn seen(slots: &Slots, answer: MembersAnswer) -> Seen {
         cluster: Some("platform/analytics (main)".into()),
         names: Some(names()),
         rows: Some(intent.rows),
-        operation: matches!(slots, Slots::Own(_)).then(|| intent.operation.to_string()),
+        operation: matches!(records, Records::Own(_)).then(|| intent.operation.to_string()),
         read: Some(read),
         answer: Some(answer),
         review: Some(review),
@@ -265,25 +265,27 @@ pub fn seen(slots: &Slots, answer: MembersAnswer) -> Seen {
 }
 
 /// With what preflight read beside it.
-pub fn preflighted(slots: &Slots, answer: MembersAnswer, facts: PreflightAnswer) -> Seen {
-    let review = review(&intent(), &read(slots), None, &answer, Some(&facts));
+pub fn preflighted(records: &Records, answer: ReplicasAnswer, facts: PreflightAnswer) -> Seen {
+    let review = review(&intent(), &read(records), None, &answer, Some(&facts));
     let subject = Subject::seen(&names(), false, &answer);
-    Seen { review: Some(review), subject, facts: Some(facts), ..seen(slots, answer) }
+    Seen { review: Some(review), subject, facts: Some(facts), ..seen(records, answer) }
 }
 
-/// The second member is down.
+/// The second replica is down.
 pub fn unanswered() -> Seen {
     let silent = || vec![("ch-2.ch:8443".to_owned(), ReadFailure::Unavailable)];
-    let (intent, mut read) = (intent(), read(&Slots::Never));
+    let (intent, mut read) = (intent(), read(&Records::Never));
     read.rows.truncate(1);
     read.failures = silent();
-    let through =
-        MembersAnswer { members: vec![], failures: vec![("ch-1.ch:8443".into(), ReadFailure::Unavailable)] };
+    let through = ReplicasAnswer {
+        replicas: vec![],
+        failures: vec![("ch-1.ch:8443".into(), ReadFailure::Unavailable)],
+    };
     let mut each = answer(true);
-    each.members.truncate(1);
+    each.replicas.truncate(1);
     each.failures = silent();
     let review = review(&intent, &read, None, &through, None);
-    let whole = seen(&Slots::Never, answer(true));
+    let whole = seen(&Records::Never, answer(true));
     Seen { read: Some(read), answer: Some(through), each: Some(each), review: Some(review), ..whole }
 }
 
@@ -383,8 +385,8 @@ pub fn status_of(name: &str) -> ClusterPublication {
 pub fn completed() -> Record {
     let mut record = record(Phase::Completed, CANDIDATE, true);
     record.payload.predecessor = Some(generation(8));
-    let members = &record.payload.inventory.members;
-    let codes: BTreeMap<_, _> = members.iter().map(|m| (m.server_uuid.clone(), 0)).collect();
+    let replicas = &record.payload.inventory.replicas;
+    let codes: BTreeMap<_, _> = replicas.iter().map(|m| (m.server_uuid.clone(), 0)).collect();
     for dispatch in &mut record.payload.dispatches {
         dispatch.entry = Some(Binding {
             entry: format!("query-{:010}", 40 + dispatch.epoch),

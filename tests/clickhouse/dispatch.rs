@@ -3,17 +3,17 @@
 use super::support::{Script, Server, answer, connection, intent, server_uuid};
 use publication_operator::clickhouse::{Clock, DistributedDdl};
 use publication_protocol::admission::preflight::{
-    Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet,
+    Grant, Limits, PreflightAnswer, PreflightAsk, ReplicaFacts, ReplicaSet,
 };
-use publication_protocol::authority::control_table::FacadeSeen;
+use publication_protocol::authority::control_table::ControlTableSeen;
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
 use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::ports::{Ddl, Order, SendOutcome};
 use publication_protocol::driver::{Driver, Memory, PortAnswer, PortCall, Tick};
 use publication_protocol::observation::generation::{Replication, TableFact, TableRow, table_fact};
-use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
-use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer};
+use publication_protocol::observation::inventory::{ClusterRow, Inventory, Replica};
+use publication_protocol::observation::replicas::{Health, ReplicaAnswer, ReplicasAnswer};
 use publication_protocol::record::{RawRow, VersionedRow};
 use publication_protocol::sql::parse::{Ddl as Kind, Statement, TableName};
 use publication_protocol::types::identity::{Names, Random, RootId, ServerUuid};
@@ -50,7 +50,7 @@ fn generation(seed: u8, replica: usize) -> TableFact {
 }
 
 /// A healthy cluster of two, with target and candidate in place.
-fn members() -> MembersAnswer {
+fn replicas() -> ReplicasAnswer {
     let row = |replica: u32, is_local| ClusterRow {
         shard: 1,
         replica,
@@ -59,7 +59,7 @@ fn members() -> MembersAnswer {
         is_local,
         internal_replication: Some(true),
     };
-    let member = |(at, server): (usize, ServerUuid)| MemberAnswer {
+    let node = |(at, server): (usize, ServerUuid)| ReplicaAnswer {
         server_uuid: server,
         server_version: "24.8.4.1".into(),
         view: vec![row(1, at == 0), row(2, at == 1)],
@@ -71,18 +71,18 @@ fn members() -> MembersAnswer {
         health: Some(Health { active_replicas: 2, total_replicas: 2, log_pointer: 1, ..Health::default() }),
         count: Some(10),
     };
-    MembersAnswer { members: servers().into_iter().enumerate().map(member).collect(), failures: vec![] }
+    ReplicasAnswer { replicas: servers().into_iter().enumerate().map(node).collect(), failures: vec![] }
 }
 
 fn inventory() -> Inventory {
-    let member = |(at, server_uuid): (u32, ServerUuid)| Member {
+    let replica = |(at, server_uuid): (u32, ServerUuid)| Replica {
         shard: 1,
-        replica: at,
+        number: at,
         host: format!("h{at}"),
         port: 9000,
         server_uuid,
     };
-    Inventory { cluster: "main".into(), members: (1..).zip(servers()).map(member).collect() }
+    Inventory { cluster: "main".into(), replicas: (1..).zip(servers()).map(replica).collect() }
 }
 
 /// Nothing in the way.
@@ -98,7 +98,7 @@ fn preflight(ask: &PreflightAsk) -> PreflightAnswer {
         revoked: false,
         wildcard: false,
     };
-    let member = |(at, server_uuid): (usize, ServerUuid)| MemberFacts {
+    let replica = |(at, server_uuid): (usize, ServerUuid)| ReplicaFacts {
         server_uuid,
         server_version: "24.8.4.1".into(),
         definitions: vec![],
@@ -119,9 +119,9 @@ fn preflight(ask: &PreflightAsk) -> PreflightAnswer {
         limits: Limits::default(),
     };
     PreflightAnswer {
-        members: servers().into_iter().enumerate().map(member).collect(),
+        replicas: servers().into_iter().enumerate().map(replica).collect(),
         failures: vec![],
-        facade: table("publication", "publication_authority"),
+        control_table: table("publication", "publication_authority"),
         backlog: vec![],
     }
 }
@@ -140,14 +140,14 @@ fn permit() -> (DispatchPermit, Order) {
         };
         input = match driver.step(input, &tick) {
             PortCall::ReadRecord(_) => PortAnswer::Record(AuthorityRead {
-                facades: servers()
-                    .map(|server| (server, FacadeSeen::of("publication", root, &inventory())))
+                control_tables: servers()
+                    .map(|server| (server, ControlTableSeen::of("publication", root, &inventory())))
                     .to_vec(),
                 rows: servers().map(|server| (server, stored.clone())).to_vec(),
                 failures: vec![],
             }),
-            PortCall::Members { .. } | PortCall::States(_) => {
-                PortAnswer::Members { members: members(), activity: None, further: Vec::new() }
+            PortCall::Replicas { .. } | PortCall::States(_) => {
+                PortAnswer::Replicas { replicas: replicas(), activity: None, further: Vec::new() }
             }
             PortCall::Examine(Read::Preflight(ask)) => {
                 PortAnswer::Examined(Answer::Preflight(preflight(&ask)))

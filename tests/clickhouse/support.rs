@@ -199,7 +199,7 @@ fn answer_head(length: usize) -> Vec<u8> {
     format!("HTTP/1.1 200 OK\r\nContent-Length: {length}\r\n\r\n").into_bytes()
 }
 
-/// A member whose record has this payload.
+/// A replica whose record has this payload.
 pub fn slot_with(payload: &[u8]) -> Vec<u8> {
     let server = server_uuid();
     one_row(&[

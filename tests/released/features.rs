@@ -3,7 +3,7 @@
 use super::records::raw;
 use super::{BACKFILLS, FEATURES, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, stored_by, text};
 use publication_operator::receipts::DOCUMENT_KEY;
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::receipt::{Document, verify};
 use publication_protocol::record::Record;
 use std::collections::BTreeSet;
@@ -46,8 +46,8 @@ fn a_record_of_any_feature_opens_and_is_written_back_unchanged() {
 fn the_binding_row_binds_its_servers_and_needs_no_upgrade() {
     let row = raw(&stored_by(FEATURES, "bindings")[0]);
     let (last, _) = records(FEATURES).pop().unwrap();
-    assert_eq!(FacadeBinding::of(&last.cluster()).matches(&row), Ok(()));
-    assert!(FacadeBinding::is_current_format(&row));
+    assert_eq!(ControlTableBinding::of(&last.cluster()).matches(&row), Ok(()));
+    assert!(ControlTableBinding::is_current_format(&row));
 }
 
 /// Verifies each receipt, and returns their schemas.

@@ -1,9 +1,9 @@
 //! Rows of the control table.
 
 use super::{fixture, stored, text};
-use publication_operator::clickhouse::catalog::probe::Facade;
-use publication_protocol::authority::control_table::FacadeBinding;
-use publication_protocol::record::{RawRow, Record, Slot};
+use publication_operator::clickhouse::catalog::probe::ControlTableDefinition;
+use publication_protocol::authority::control_table::ControlTableBinding;
+use publication_protocol::record::{RawRow, Record, StoredRecord};
 use publication_protocol::types::phase::Phase;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -21,13 +21,13 @@ pub fn raw(row: &Value) -> RawRow {
     }
 }
 
-fn slot(row: &Value) -> Slot {
+fn opened(row: &Value) -> StoredRecord {
     let record = Record::decode(&raw(row)).unwrap_or_else(|error| panic!("{error}: {row}"));
-    Slot { record, version: row["_version"].as_u64().unwrap() }
+    StoredRecord { record, version: row["_version"].as_u64().unwrap() }
 }
 
-pub fn slots() -> Vec<Slot> {
-    stored("records").iter().map(slot).collect()
+pub fn records() -> Vec<StoredRecord> {
+    stored("records").iter().map(opened).collect()
 }
 
 /// `encode` computes the target key anew, so this also shows that the keys are unchanged.
@@ -36,7 +36,7 @@ pub fn slots() -> Vec<Slot> {
 fn a_record_in_any_phase_opens_and_is_written_back_unchanged() {
     let mut phases = BTreeSet::new();
     for row in stored("records") {
-        let record = slot(&row).record;
+        let record = opened(&row).record;
         assert_eq!(record.encode(), raw(&row));
         assert_eq!(record.payload.receipt, Some(record.account_digest()), "{row}");
         phases.insert(record.phase);
@@ -46,12 +46,13 @@ fn a_record_in_any_phase_opens_and_is_written_back_unchanged() {
 
 #[test]
 fn the_next_operation_inherits_the_same_history_fences_and_verdicts() {
-    let slots = slots();
+    let records = records();
     let mut targets = Vec::new();
-    for next in slots.iter().filter(|slot| slot.record.phase == Phase::Prepared && slot.version > 0) {
-        let precedes =
-            |slot: &&Slot| slot.record.key() == next.record.key() && slot.version + 1 == next.version;
-        let Slot { record, version } = slots.iter().find(precedes).unwrap();
+    for next in records.iter().filter(|stored| stored.record.phase == Phase::Prepared && stored.version > 0) {
+        let precedes = |stored: &&StoredRecord| {
+            stored.record.key() == next.record.key() && stored.version + 1 == next.version
+        };
+        let StoredRecord { record, version } = records.iter().find(precedes).unwrap();
         let inherited = &next.record.payload;
         assert_eq!(record.recent_with_self(*version), inherited.recent);
         assert_eq!(record.fences(), inherited.fenced);
@@ -64,9 +65,10 @@ fn the_next_operation_inherits_the_same_history_fences_and_verdicts() {
 // proves: B-5
 #[test]
 fn the_binding_row_binds_its_servers_and_no_others() {
-    let (slots, rows) = (slots(), stored("bindings"));
-    let binding = |slot: Option<&Slot>| FacadeBinding::of(&slot.unwrap().record.payload.inventory);
-    let (three, two) = (binding(slots.first()), binding(slots.last()));
+    let (records, rows) = (records(), stored("bindings"));
+    let binding =
+        |current: Option<&StoredRecord>| ControlTableBinding::of(&current.unwrap().record.payload.inventory);
+    let (three, two) = (binding(records.first()), binding(records.last()));
     assert_eq!(three.matches(&raw(&rows[0])), Ok(()));
     assert_eq!(two.matches(&raw(&rows[1])), Ok(()));
     assert!(two.matches(&raw(&rows[0])).is_err());
@@ -74,6 +76,7 @@ fn the_binding_row_binds_its_servers_and_no_others() {
 
 #[test]
 fn the_control_table_is_recognised() {
-    let table = Facade::read("publication", &fixture("control-table.sql")).as_fact("publication");
-    assert_eq!((table.root, table.schema_matches), (Some(slots()[0].record.payload.root), true));
+    let table =
+        ControlTableDefinition::read("publication", &fixture("control-table.sql")).as_fact("publication");
+    assert_eq!((table.root, table.schema_matches), (Some(records()[0].record.payload.root), true));
 }

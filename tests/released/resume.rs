@@ -1,6 +1,6 @@
 //! Today's driver takes over every stored version of every record.
 
-use super::records::slots;
+use super::records::records;
 use super::servers::{Servers, Tables};
 use super::{stored, text};
 use publication_protocol::admission::Terms;
@@ -8,17 +8,17 @@ use publication_protocol::admission::preflight::Accepted;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, drive};
 use publication_protocol::driver::{Driver, End, Memory, Report};
-use publication_protocol::record::{Record, Slot};
+use publication_protocol::record::{Record, StoredRecord};
 use publication_protocol::sql::parse::Ddl;
 use publication_protocol::types::limits::Deadlines;
 use publication_protocol::types::phase::Phase;
 
 const PASSES_MAX: usize = 10;
 
-fn intent(slot: &Slot) -> Intent {
-    let stored = slot.record.payload.clone();
+fn intent(current: &StoredRecord) -> Intent {
+    let stored = current.record.payload.clone();
     Intent {
-        operation: slot.record.operation,
+        operation: current.record.operation,
         root: stored.root,
         names: stored.names,
         rows: stored.rows,
@@ -32,7 +32,7 @@ fn intent(slot: &Slot) -> Intent {
         deadline_passed: false,
         suspended: false,
         behind: None,
-        witnessed: Some((stored.root, slot.version)),
+        witnessed: Some((stored.root, current.version)),
         changed: false,
         replaces: None,
         publishes: None,
@@ -40,13 +40,14 @@ fn intent(slot: &Slot) -> Intent {
     }
 }
 
-async fn resume(slot: &Slot, servers: &Servers) -> Report {
+async fn resume(stored: &StoredRecord, servers: &Servers) -> Report {
     let ports =
         Ports { control: servers, catalog: servers, ddl: servers, owners: servers, environment: servers };
-    let mut report = drive(&mut Driver::new(intent(slot), Memory::default()), &ports, || false, |_| {}).await;
+    let mut report =
+        drive(&mut Driver::new(intent(stored), Memory::default()), &ports, || false, |_| {}).await;
     for _ in 0..PASSES_MAX {
         if report.end == End::Waiting {
-            report = drive(&mut Driver::new(intent(slot), report.memory), &ports, || false, |_| {}).await;
+            report = drive(&mut Driver::new(intent(stored), report.memory), &ports, || false, |_| {}).await;
         }
     }
     report
@@ -56,11 +57,11 @@ async fn resume(slot: &Slot, servers: &Servers) -> Report {
 #[tokio::test]
 async fn every_phase_is_finished_without_a_second_exchange() {
     let mut ends = Vec::new();
-    for slot in slots() {
-        let (phase, stored) = (slot.record.phase, &slot.record.payload);
-        let what = format!("{} in {phase} at version {}", stored.names.candidate, slot.version);
-        let servers = Servers::of(&slot);
-        let report = resume(&slot, &servers).await;
+    for current in records() {
+        let (phase, stored) = (current.record.phase, &current.record.payload);
+        let what = format!("{} in {phase} at version {}", stored.names.candidate, current.version);
+        let servers = Servers::of(&current);
+        let report = resume(&current, &servers).await;
         let state = servers.state();
 
         let publishes = |ddl: &&Ddl| match ddl {
@@ -75,7 +76,7 @@ async fn every_phase_is_finished_without_a_second_exchange() {
         for written in &state.rows[1..] {
             let Record { operation, payload, .. } = Record::decode(&written.row).unwrap();
             let kept = (operation, payload.plan_digest, payload.schema);
-            assert_eq!(kept, (slot.record.operation, stored.plan_digest, 2), "{what}");
+            assert_eq!(kept, (current.record.operation, stored.plan_digest, 2), "{what}");
         }
 
         let is_partial =
@@ -107,10 +108,11 @@ async fn a_blocked_operation_keeps_its_evidence_digest() {
     let objects = stored("clusterpublications");
     let mut statuses = objects.iter().map(|object| &object["status"]);
     let shown = statuses.find(|status| status["error"]["code"] == "PARTIAL_TERMINAL").unwrap();
-    let is_shown = |slot: &Slot| {
-        shown["operationId"] == slot.record.operation.to_string() && shown["authorityVersion"] == slot.version
+    let is_shown = |current: &StoredRecord| {
+        shown["operationId"] == current.record.operation.to_string()
+            && shown["authorityVersion"] == current.version
     };
-    let slot = slots().into_iter().find(is_shown).unwrap();
-    let report = resume(&slot, &Servers::of(&slot)).await;
+    let current = records().into_iter().find(is_shown).unwrap();
+    let report = resume(&current, &Servers::of(&current)).await;
     assert_eq!(report.evidence.unwrap().to_string(), text(&shown["evidenceDigest"]));
 }

@@ -3,9 +3,9 @@
 
 use super::fake_catalog::{FakeCatalog, catalog_port};
 use publication_protocol::admission::preflight::{
-    Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
+    Grant, Limits, PreflightAnswer, PreflightAsk, ReplicaFacts, ReplicaSet, TableUse,
 };
-use publication_protocol::authority::control_table::FacadeSeen;
+use publication_protocol::authority::control_table::ControlTableSeen;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::refusal::Refusal;
@@ -14,10 +14,10 @@ use publication_protocol::driver::ports::{ControlTable, Ddl, Environment, Order,
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{GenerationIdentity, TableFact};
-use publication_protocol::observation::inventory::{ClusterRow, Member};
-use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer, MembersAsk};
+use publication_protocol::observation::inventory::{ClusterRow, Replica};
 use publication_protocol::observation::queue::{ExceptionText, QueueRow};
-use publication_protocol::record::{Owner, Payload, Slot, VersionedRow};
+use publication_protocol::observation::replicas::{Health, ReplicaAnswer, ReplicasAnswer, ReplicasAsk};
+use publication_protocol::record::{Owner, Payload, StoredRecord, VersionedRow};
 use publication_protocol::sql::parse::{Ddl as Kind, Statement, TableName};
 use publication_protocol::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ use std::sync::{Mutex, MutexGuard};
 pub type Tables = BTreeMap<String, GenerationIdentity>;
 
 pub struct State {
-    /// By member, in the order of the inventory.
+    /// By replica, in the order of the inventory.
     pub tables: Vec<Tables>,
     /// The stored record, and each version that was written after it.
     pub rows: Vec<VersionedRow>,
@@ -42,26 +42,27 @@ pub struct Servers {
 }
 
 impl Servers {
-    /// Every statement of the record has run, except on a member where its stored result is an error.
-    pub fn of(slot: &Slot) -> Self {
-        let stored = slot.record.payload.clone();
+    /// Every statement of the record has run, except on a replica where its stored result is an error.
+    pub fn of(current: &StoredRecord) -> Self {
+        let stored = current.record.payload.clone();
         let old = stored.predecessor.clone().map(|old| (stored.names.target.clone(), old));
         let tables =
             old.into_iter().chain([(stored.names.candidate.clone(), stored.desired.clone())]).collect();
         let state = State {
-            tables: vec![tables; stored.inventory.members.len()],
-            rows: vec![VersionedRow { row: slot.record.encode(), version: slot.version }],
+            tables: vec![tables; stored.inventory.replicas.len()],
+            rows: vec![VersionedRow { row: current.record.encode(), version: current.version }],
             sent: Vec::new(),
             queue: Vec::new(),
             ticks: 0,
         };
         let servers = Self { stored, state: Mutex::new(state) };
-        for dispatch in &slot.record.payload.dispatches {
+        for dispatch in &current.record.payload.dispatches {
             let entry = dispatch.entry.as_ref().map(|bound| bound.entry.clone());
             let codes = dispatch.receipt.as_ref().map(|receipt| receipt.codes.clone()).unwrap_or_default();
-            servers.run(&dispatch.token, &slot.record.statement(dispatch), entry, &codes);
+            servers.run(&dispatch.token, &current.record.statement(dispatch), entry, &codes);
             // The entry also names the replicas that a Rebound has removed since.
-            let is_gone = |host: &&String| servers.members().iter().all(|member| member.endpoint() != **host);
+            let is_gone =
+                |host: &&String| servers.replicas().iter().all(|replica| replica.endpoint() != **host);
             for gone in dispatch.hosts.iter().flatten().filter(is_gone) {
                 let (host, port) = gone.split_once(':').unwrap();
                 let mut state = servers.state();
@@ -76,8 +77,8 @@ impl Servers {
         self.state.lock().unwrap()
     }
 
-    fn members(&self) -> &[Member] {
-        &self.stored.inventory.members
+    fn replicas(&self) -> &[Replica] {
+        &self.stored.inventory.replicas
     }
 
     fn run(
@@ -89,8 +90,8 @@ impl Servers {
     ) {
         let mut state = self.state();
         let entry = entry.unwrap_or_else(|| format!("query-9{:09}", state.queue.len()));
-        for (at, member) in self.members().iter().enumerate() {
-            let code = codes.get(&member.server_uuid).copied().unwrap_or(0);
+        for (at, replica) in self.replicas().iter().enumerate() {
+            let code = codes.get(&replica.server_uuid).copied().unwrap_or(0);
             if code == 0 {
                 apply(&mut state.tables[at], &statement.ddl);
             }
@@ -99,8 +100,8 @@ impl Servers {
                 token: token.as_str().to_owned(),
                 cluster: statement.cluster.clone(),
                 query: printed(statement),
-                host: Some(member.host.clone()),
-                port: Some(member.port),
+                host: Some(replica.host.clone()),
+                port: Some(replica.port),
                 status: Some("Finished".into()),
                 exception_code: Some(code.into()),
                 exception_text: if code == 0 { ExceptionText::Empty } else { ExceptionText::Some },
@@ -143,11 +144,11 @@ fn printed(statement: &Statement) -> String {
 impl ControlTable for Servers {
     async fn read_all(&self, key: &str) -> AuthorityRead {
         let row = self.state().rows.last().filter(|last| last.row.target_key == key).cloned();
-        let seen = FacadeSeen::of("publication", self.stored.root, &self.stored.inventory);
-        let servers = || self.members().iter().map(|member| member.server_uuid.clone());
+        let seen = ControlTableSeen::of("publication", self.stored.root, &self.stored.inventory);
+        let servers = || self.replicas().iter().map(|replica| replica.server_uuid.clone());
         AuthorityRead {
             rows: servers().map(|server| (server, row.clone())).collect(),
-            facades: servers().map(|server| (server, seen.clone())).collect(),
+            control_tables: servers().map(|server| (server, seen.clone())).collect(),
             failures: Vec::new(),
         }
     }
@@ -166,53 +167,53 @@ impl ControlTable for Servers {
 }
 
 impl FakeCatalog for Servers {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        let replicas = self.members().len() as u64;
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        let replicas = self.replicas().len() as u64;
         let healthy = Health {
             active_replicas: replicas,
             total_replicas: replicas,
             log_pointer: 1,
             ..Health::default()
         };
-        let answer = |(member, tables): (&Member, &Tables)| {
-            let row = |other: &Member| ClusterRow {
+        let answer = |(replica, tables): (&Replica, &Tables)| {
+            let row = |other: &Replica| ClusterRow {
                 shard: other.shard,
-                replica: other.replica,
+                replica: other.number,
                 host: other.host.clone(),
                 port: other.port,
-                is_local: other == member,
+                is_local: other == replica,
                 internal_replication: Some(true),
             };
             let fact = |name: &String| match tables.get(name).cloned() {
                 Some(identity) => TableFact::Generation {
                     identity,
-                    replica_name: member.endpoint(),
+                    replica_name: replica.endpoint(),
                     path_macros: Vec::new(),
                 },
                 None => TableFact::Absent,
             };
             let has = |name: &Option<String>| name.as_ref().is_some_and(|name| tables.contains_key(name));
-            MemberAnswer {
-                server_uuid: member.server_uuid.clone(),
+            ReplicaAnswer {
+                server_uuid: replica.server_uuid.clone(),
                 server_version: "25.8".into(),
-                view: self.members().iter().map(row).collect(),
+                view: self.replicas().iter().map(row).collect(),
                 database_engine: Some("Atomic".into()),
                 tables: ask.names.iter().map(|name| (name.clone(), fact(name))).collect(),
                 health: has(&ask.health_of).then(|| healthy.clone()),
                 count: has(&ask.count_of).then_some(self.stored.row_count),
             }
         };
-        let members = self.members().iter().zip(&self.state().tables).map(answer).collect();
-        MembersAnswer { members, failures: Vec::new() }
+        let servers = self.replicas().iter().zip(&self.state().tables).map(answer).collect();
+        ReplicasAnswer { replicas: servers, failures: Vec::new() }
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         let names = [&ask.target, &ask.candidate];
-        let replicas = |member: &Member, table: &String| ReplicaSet {
+        let replicas = |replica: &Replica, table: &String| ReplicaSet {
             table: table.clone(),
-            own: member.endpoint(),
-            total: self.members().len() as u64,
-            names: self.members().iter().map(Member::endpoint).collect(),
+            own: replica.endpoint(),
+            total: self.replicas().len() as u64,
+            names: self.replicas().iter().map(Replica::endpoint).collect(),
         };
         let all = Grant {
             grantee: "publisher".into(),
@@ -224,8 +225,8 @@ impl FakeCatalog for Servers {
             revoked: false,
             wildcard: false,
         };
-        let facts = |member: &Member| MemberFacts {
-            server_uuid: member.server_uuid.clone(),
+        let facts = |replica: &Replica| ReplicaFacts {
+            server_uuid: replica.server_uuid.clone(),
             server_version: "25.8".into(),
             definitions: Vec::new(),
             configured: Vec::new(),
@@ -239,7 +240,7 @@ impl FakeCatalog for Servers {
                 table: ask.candidate.clone(),
             }],
             below_target: Vec::new(),
-            replicas: names.map(|name| replicas(member, name)).into(),
+            replicas: names.map(|name| replicas(replica, name)).into(),
             limits: Limits {
                 drop_bytes_max: 50_000,
                 checks_loading: true,
@@ -248,9 +249,12 @@ impl FakeCatalog for Servers {
             },
         };
         PreflightAnswer {
-            members: self.members().iter().map(facts).collect(),
+            replicas: self.replicas().iter().map(facts).collect(),
             failures: Vec::new(),
-            facade: TableName { database: "publication".into(), table: "publication_authority".into() },
+            control_table: TableName {
+                database: "publication".into(),
+                table: "publication_authority".into(),
+            },
             backlog: Vec::new(),
         }
     }

@@ -27,8 +27,8 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     assert_eq!(seen, view(&reversed, sought), "order says nothing");
     assert_eq!(queue_digest(Some(&rows)), queue_digest(Some(&reversed)));
     match seen {
-        QueueView::Terminal { receipt, .. } => assert_eq!(receipt.codes.len(), inventory.members.len()),
-        QueueView::InProgress { hosts, .. } => assert_eq!(hosts.len(), inventory.members.len()),
+        QueueView::Terminal { receipt, .. } => assert_eq!(receipt.codes.len(), inventory.replicas.len()),
+        QueueView::InProgress { hosts, .. } => assert_eq!(hosts.len(), inventory.replicas.len()),
         QueueView::Unknown(_) => {}
     }
     std::hint::black_box(parse_statement(text));

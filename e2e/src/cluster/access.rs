@@ -1,7 +1,7 @@
 //! The operator's user. It has the rights that `publication-operator grants` prints, and no other.
 
 use publication_protocol::admission::preflight::rights::{DatabaseScope, Grantee, Right, statements};
-use publication_protocol::authority::control_table::FACADE_TABLE;
+use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use publication_protocol::sql::parse::TableName;
 
 use super::{ClickHouseCluster, PUBLISHER, literal};
@@ -9,8 +9,8 @@ use crate::error::Result;
 use crate::manifests::{CONTROL_DATABASE, DATABASE_PREFIX};
 
 fn grants(databases: &[DatabaseScope]) -> Vec<String> {
-    let facade = TableName { database: CONTROL_DATABASE.to_owned(), table: FACADE_TABLE.to_owned() };
-    let grantee = Grantee { user: Some(PUBLISHER), databases, facade: &facade };
+    let facade = TableName { database: CONTROL_DATABASE.to_owned(), table: CONTROL_TABLE_NAME.to_owned() };
+    let grantee = Grantee { user: Some(PUBLISHER), databases, control_table: &facade };
     statements(&Right::ALL, &grantee).into_iter().map(|statement| statement.sql).collect()
 }
 

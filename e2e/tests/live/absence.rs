@@ -2,16 +2,16 @@
 
 use super::{Live, ask};
 use publication_e2e::cluster::PUBLISHER;
-use publication_operator::clickhouse::MemberCatalog;
+use publication_operator::clickhouse::ReplicaCatalog;
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::members::{MembersAsk, Scope};
+use publication_protocol::observation::replicas::{ReplicasAsk, Scope};
 
 // proves: K19, B-2
 pub async fn a_hidden_table_is_not_absent(live: &Live) {
     const RETIRED: &str = "order__retired_0123456789abcdef";
-    let (member, catalog) = (&live.cluster.members[0], MemberCatalog::new(live.connection()));
-    let ask = MembersAsk { names: vec!["order".into(), RETIRED.into()], ..ask(Scope::Each) };
+    let (member, catalog) = (&live.cluster.members[0], ReplicaCatalog::new(live.connection()));
+    let ask = ReplicasAsk { names: vec!["order".into(), RETIRED.into()], ..ask(Scope::Each) };
     let failures = async || {
         let answer = catalog.states(&ask).await;
         answer.failures.into_iter().map(|(_, failure)| failure).collect::<Vec<_>>()

@@ -2,13 +2,13 @@
 
 use super::{CONTROL, Live, clock, one, random, row, token};
 use publication_e2e::cluster::CLUSTER;
-use publication_operator::clickhouse::catalog::probe::{Facade, ServerProbe, probe};
+use publication_operator::clickhouse::catalog::probe::{ControlTableDefinition, ServerProbe, probe};
 use publication_operator::clickhouse::{Authority, BootstrapOutcome, Connection, DistributedDdl};
-use publication_protocol::authority::control_table::{FacadeSeen, FacadeTable};
+use publication_protocol::authority::control_table::{ControlTableSeen, FoundControlTable};
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
 use publication_protocol::driver::ports::{ControlTable, Ddl};
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::inventory::{Inventory, MemberView};
+use publication_protocol::observation::inventory::{Inventory, ReplicaView};
 use publication_protocol::observation::queue::{HostResult, QueueView, Sought, host_result, view};
 use publication_protocol::record::RawRow;
 use publication_protocol::sql::parse::{Ddl as Kind, Statement, TableName};
@@ -38,7 +38,7 @@ pub async fn bootstrap_and_probe(live: &Live) {
         assert_eq!(probe.tcp_port, member.spec.tcp_port);
         assert_eq!(probe.control_database_engine.as_deref(), Some("Atomic"));
         assert!(probe.ddl_entry_format_version.unwrap() >= 2);
-        assert!(probe.facades.is_empty());
+        assert!(probe.control_tables.is_empty());
         assert_eq!(probe.view.len(), 2);
     }
     // The slot cannot be read before the facade is there, and that is said as such.
@@ -67,8 +67,8 @@ pub async fn bootstrap_and_probe(live: &Live) {
     assert_eq!(ddl.bootstrap(&servers[1], root, &again).await, BootstrapOutcome::Answered(None));
     assert_eq!(ddl.scans(), 1);
     for probe in probes(&connection).await {
-        assert_eq!(probe.facades, [Facade::expected(CONTROL, root)]);
-        assert_eq!(probe.facades[0].keeper_root, Some(format!("/publication/{root}")));
+        assert_eq!(probe.control_tables, [ControlTableDefinition::expected(CONTROL, root)]);
+        assert_eq!(probe.control_tables[0].keeper_root, Some(format!("/publication/{root}")));
     }
 }
 
@@ -79,7 +79,7 @@ pub async fn probes(connection: &Connection) -> Vec<ServerProbe> {
 pub fn inventory(probes: &[ServerProbe]) -> Inventory {
     let views: Vec<_> = probes
         .iter()
-        .map(|p| MemberView { server_uuid: p.server_uuid.clone(), rows: p.view.clone() })
+        .map(|p| ReplicaView { server_uuid: p.server_uuid.clone(), rows: p.view.clone() })
         .collect();
     Inventory::agree(CLUSTER, &views, false).unwrap()
 }
@@ -95,11 +95,11 @@ pub async fn compare_and_swap(live: &Live) {
     assert_eq!(absent.rows, servers.iter().map(|s| (s.clone(), None)).collect::<Vec<_>>());
     // B-5: read in the same answer, whose facade it is.
     let root = Some(RootId::draw(&random(7)));
-    let facade = FacadeTable { database: CONTROL.into(), root, schema_matches: true };
-    for (_, seen) in &absent.facades {
-        assert_eq!(*seen, FacadeSeen { table: Some(facade.clone()), binding: None });
+    let facade = FoundControlTable { database: CONTROL.into(), root, schema_matches: true };
+    for (_, seen) in &absent.control_tables {
+        assert_eq!(*seen, ControlTableSeen { table: Some(facade.clone()), binding: None });
     }
-    assert_eq!(absent.facades.len(), servers.len());
+    assert_eq!(absent.control_tables.len(), servers.len());
     let insert = Mutation::Insert(first.clone());
     assert_eq!(authority.mutate(&servers[0], &insert).await, one(MutationOutcome::Acknowledged));
     // C-2: an existing key is a conflict, on whichever member.

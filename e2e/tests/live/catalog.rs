@@ -3,11 +3,11 @@
 use super::{Live, WITHIN, ask};
 use publication_e2e::cluster::{CLUSTER, PUBLISHER};
 use publication_e2e::poll::{Seen, eventually};
-use publication_operator::clickhouse::{Connection, MemberCatalog, MemberProcesses};
+use publication_operator::clickhouse::{Connection, ReplicaCatalog, ReplicaProcesses};
 use publication_protocol::driver::ports::{Catalog, Processes};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk, Scope};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk, Scope};
 use std::sync::Arc;
 
 // proves: B-2, B-3, B-8, A-4
@@ -25,10 +25,10 @@ pub async fn members(live: &Live) {
         member.sql("CREATE TABLE `my-db`.plain (id UInt64) ENGINE = MergeTree ORDER BY id").await.unwrap();
     }
     let connection = live.connection();
-    let catalog = MemberCatalog::new(Arc::clone(&connection));
+    let catalog = ReplicaCatalog::new(Arc::clone(&connection));
     let mut names: Vec<String> = hostile.iter().map(|n| (*n).to_owned()).collect();
     names.extend(["plain".to_owned(), "absent".to_owned()]);
-    let ask = |scope| MembersAsk {
+    let ask = |scope| ReplicasAsk {
         scope,
         cluster: CLUSTER.into(),
         database: database.into(),
@@ -36,13 +36,13 @@ pub async fn members(live: &Live) {
         health_of: Some("order".into()),
         count_of: Some("order".into()),
     };
-    let each = catalog.members(&ask(Scope::Each)).await;
-    let all = catalog.members(&ask(Scope::Cluster)).await;
+    let each = catalog.replicas(&ask(Scope::Each)).await;
+    let all = catalog.replicas(&ask(Scope::Cluster)).await;
     for answer in [&each, &all] {
         check_members(live, answer, &hostile);
     }
-    let sorted = |answer: MembersAnswer| {
-        let mut members = answer.members;
+    let sorted = |answer: ReplicasAnswer| {
+        let mut members = answer.replicas;
         members.sort();
         members
     };
@@ -50,22 +50,22 @@ pub async fn members(live: &Live) {
     assert_eq!(sorted(each), sorted(all));
     // A table that is nowhere has no count and no health, which is not a failure.
     let ask =
-        MembersAsk { count_of: Some("nope".into()), health_of: Some("nope".into()), ..ask(Scope::Cluster) };
-    let answer = catalog.members(&ask).await;
-    assert_eq!(answer.members.len(), 2, "{answer:?}");
-    assert!(answer.members.iter().all(|m| m.count.is_none() && m.health.is_none()));
-    let ask = MembersAsk { scope: Scope::Each, ..ask };
-    assert_eq!(catalog.members(&ask).await.members.len(), 2);
+        ReplicasAsk { count_of: Some("nope".into()), health_of: Some("nope".into()), ..ask(Scope::Cluster) };
+    let answer = catalog.replicas(&ask).await;
+    assert_eq!(answer.replicas.len(), 2, "{answer:?}");
+    assert!(answer.replicas.iter().all(|m| m.count.is_none() && m.health.is_none()));
+    let ask = ReplicasAsk { scope: Scope::Each, ..ask };
+    assert_eq!(catalog.replicas(&ask).await.replicas.len(), 2);
 }
 
-fn check_members(live: &Live, answer: &MembersAnswer, hostile: &[&str]) {
+fn check_members(live: &Live, answer: &ReplicasAnswer, hostile: &[&str]) {
     assert!(answer.failures.is_empty(), "{answer:?}");
-    let mut found: Vec<_> = answer.members.iter().map(|m| m.server_uuid.clone()).collect();
+    let mut found: Vec<_> = answer.replicas.iter().map(|m| m.server_uuid.clone()).collect();
     let mut servers = live.servers();
     found.sort();
     servers.sort();
     assert_eq!(found, servers);
-    for member in &answer.members {
+    for member in &answer.replicas {
         assert_eq!(member.database_engine.as_deref(), Some("Atomic"));
         assert_eq!((member.view.len(), member.count), (2, Some(10)));
         let health = member.health.as_ref().unwrap();
@@ -76,7 +76,7 @@ fn check_members(live: &Live, answer: &MembersAnswer, hostile: &[&str]) {
                 matches!(fact, TableFact::Generation { path_macros, .. } if *path_macros == ["{shard}"]),
                 "{name}: {fact:?}"
             );
-            assert_eq!(fact.identity(), answer.members[0].tables[*name].identity());
+            assert_eq!(fact.identity(), answer.replicas[0].tables[*name].identity());
         }
         assert_eq!(member.tables["absent"], TableFact::Absent);
         assert_eq!(member.tables["plain"].identity().map(|plain| plain.zookeeper_path.as_str()), Some(""));
@@ -85,26 +85,26 @@ fn check_members(live: &Live, answer: &MembersAnswer, hostile: &[&str]) {
 
 // proves: K19, B-2
 pub async fn hidden_is_not_absent(live: &Live) {
-    let catalog = MemberCatalog::new(live.connection());
+    let catalog = ReplicaCatalog::new(live.connection());
     let member = &live.cluster.members[1];
     member.sql(&format!("REVOKE ALL ON `my-db`.* FROM {PUBLISHER}")).await.unwrap();
     let label = format!("127.0.0.1:{}", member.spec.http_port);
     for (scope, answered) in [(Scope::Each, 1), (Scope::Cluster, 0)] {
-        let answer = catalog.members(&ask(scope)).await;
+        let answer = catalog.replicas(&ask(scope)).await;
         assert_eq!(answer.failures, [(label.clone(), ReadFailure::AccessDenied)], "{scope:?}");
-        assert_eq!(answer.members.len(), answered);
+        assert_eq!(answer.replicas.len(), answered);
     }
     live.cluster.reset_publisher().await.unwrap();
     live.cluster.grant_on("my-db").await.unwrap();
-    assert_eq!(catalog.members(&ask(Scope::Each)).await.members.len(), 2);
+    assert_eq!(catalog.replicas(&ask(Scope::Each)).await.replicas.len(), 2);
 }
 
 // proves: J-3
 pub async fn running_statements(live: &Live) {
-    let both = MemberProcesses::new(live.connection());
+    let both = ReplicaProcesses::new(live.connection());
     let mut spec = live.spec();
     spec.endpoints.remove(0);
-    let second = MemberProcesses::new(Arc::new(Connection::new(spec).unwrap()));
+    let second = ReplicaProcesses::new(Arc::new(Connection::new(spec).unwrap()));
     let slow = "SELECT sleepEachRow(0.1) AS x FROM numbers(6000)";
     // The second member knows a query that the first one passes on only by its initial_query_id.
     let passed_on = format!("SELECT * FROM clusterAllReplicas({CLUSTER}, view({slow}))");

@@ -7,12 +7,12 @@ use publication_e2e::keeper::DDL_QUEUE;
 use publication_e2e::poll::eventually;
 use publication_e2e::proxy::{Fault, Rule};
 use publication_operator::clickhouse::{
-    Authority, BootstrapOutcome, Connection, ConnectionSpec, DistributedDdl, Endpoint, MemberCatalog,
+    Authority, BootstrapOutcome, Connection, ConnectionSpec, DistributedDdl, Endpoint, ReplicaCatalog,
 };
 use publication_protocol::authority::{Mutation, MutationOutcome};
 use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
-use publication_protocol::observation::members::Scope;
+use publication_protocol::observation::replicas::Scope;
 use publication_protocol::types::identity::{Action, RootId, ServerUuid};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,18 +62,18 @@ pub async fn wrong_servers(live: &Live) {
 // proves: B-2, D-3, K14
 pub async fn a_member_is_gone(live: &mut Live) {
     let connection = live.connection();
-    let catalog = MemberCatalog::new(Arc::clone(&connection));
+    let catalog = ReplicaCatalog::new(Arc::clone(&connection));
     let servers = live.servers();
     let authority = Authority::new(Arc::clone(&connection));
     assert!(authority.read_exact(&servers[1], "key").await.is_some());
     live.cluster.kill9(0).await.unwrap();
     let label = connection.endpoints()[0].label().to_owned();
-    let each = catalog.members(&ask(Scope::Each)).await;
+    let each = catalog.replicas(&ask(Scope::Each)).await;
     let refused = ReadFailure::NoAnswer(Silence::Refused);
     assert_eq!(each.failures, [(label.clone(), refused)]);
-    assert_eq!(each.members.len(), 1);
-    let all = catalog.members(&ask(Scope::Cluster)).await;
-    assert!(all.members.is_empty(), "{all:?}");
+    assert_eq!(each.replicas.len(), 1);
+    let all = catalog.replicas(&ask(Scope::Cluster)).await;
+    assert!(all.replicas.is_empty(), "{all:?}");
     assert_eq!(all.failures.len(), 2, "{all:?}");
     let read = authority.read_all("key").await;
     assert_eq!((read.rows.len(), read.failures), (1, vec![(label, refused)]));
@@ -94,22 +94,22 @@ pub async fn a_member_is_gone(live: &mut Live) {
 
 // proves: B-2
 pub async fn a_member_stands_still(live: &mut Live) {
-    let catalog = MemberCatalog::new(live.connection());
+    let catalog = ReplicaCatalog::new(live.connection());
     live.cluster.sigstop(1).await.unwrap();
     // Both reads end by themselves: the member continues only afterwards.
     let (through_one, direct) = (ask(Scope::Cluster), ask(Scope::Each));
-    let (all, each) = tokio::join!(catalog.members(&through_one), catalog.members(&direct));
-    assert!(all.members.is_empty() && !all.failures.is_empty(), "{all:?}");
+    let (all, each) = tokio::join!(catalog.replicas(&through_one), catalog.replicas(&direct));
+    assert!(all.replicas.is_empty() && !all.failures.is_empty(), "{all:?}");
     let label = live.spec().endpoints[1].label().to_owned();
     assert_eq!(each.failures, [(label, ReadFailure::NoAnswer(Silence::TimedOut))]);
-    assert_eq!(each.members.len(), 1);
+    assert_eq!(each.replicas.len(), 1);
     live.cluster.sigcont(1).unwrap();
 }
 
 /// Without `<secret>` in remote_servers members ask each other as another user than the operator's.
 // proves: B-2
 pub async fn members_refuse_each_other(live: &Live) {
-    let catalog = MemberCatalog::new(live.connection());
+    let catalog = ReplicaCatalog::new(live.connection());
     let label = live.connection().endpoints()[0].label().to_owned();
     let member = &live.cluster.members[0];
     live.cluster.sql_everywhere("CREATE USER without_rights").await.unwrap();
@@ -120,8 +120,8 @@ pub async fn members_refuse_each_other(live: &Live) {
         let replicas: String = live.cluster.members.iter().map(|m| replica(m.spec.tcp_port)).collect();
         let cluster = format!("<{CLUSTER} replace='1'><shard>{replicas}</shard></{CLUSTER}>");
         member.configure(&format!("<remote_servers>{cluster}</remote_servers>")).await.unwrap();
-        let answer = catalog.members(&ask(Scope::Cluster)).await;
-        assert_eq!(answer.failures, [(label.clone(), ReadFailure::BetweenMembers)], "{user}");
+        let answer = catalog.replicas(&ask(Scope::Cluster)).await;
+        assert_eq!(answer.failures, [(label.clone(), ReadFailure::BetweenReplicas)], "{user}");
     }
     member.configure("").await.unwrap();
 }
@@ -156,7 +156,7 @@ pub async fn an_entry_is_not_parsed(live: &Live) {
 pub async fn keeper_is_gone(live: &mut Live) {
     let authority = Authority::new(live.connection());
     let servers = live.servers();
-    // Members that were restarted or stopped need a new Keeper session first.
+    // Replicas that were restarted or stopped need a new Keeper session first.
     let connected = || async { Ok(authority.read_all("key").await.failures.is_empty().then_some(())) };
     eventually::<(), _, _, _>(WITHIN, "every member reads Keeper", connected).await.unwrap();
     live.zookeeper.kill9().await.unwrap();

@@ -3,16 +3,16 @@
 use super::{Live, WITHIN, ask};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::Overlay;
-use publication_operator::clickhouse::MemberCatalog;
+use publication_operator::clickhouse::ReplicaCatalog;
 use publication_protocol::driver::ports::Catalog;
-use publication_protocol::observation::members::{Health, MembersAsk, Scope};
+use publication_protocol::observation::replicas::{Health, ReplicasAsk, Scope};
 
 type Change = fn(&mut Health);
 
 /// Of the second member.
-async fn read(live: &Live, catalog: &MemberCatalog, table: &str) -> Health {
-    let answer = catalog.members(&MembersAsk { health_of: Some(table.into()), ..ask(Scope::Each) }).await;
-    let found = answer.members.iter().find(|member| member.server_uuid == live.servers()[1]);
+async fn read(live: &Live, catalog: &ReplicaCatalog, table: &str) -> Health {
+    let answer = catalog.replicas(&ReplicasAsk { health_of: Some(table.into()), ..ask(Scope::Each) }).await;
+    let found = answer.replicas.iter().find(|member| member.server_uuid == live.servers()[1]);
     found.and_then(|member| member.health.clone()).unwrap_or_else(|| panic!("{answer:?}"))
 }
 
@@ -20,7 +20,7 @@ async fn read(live: &Live, catalog: &MemberCatalog, table: &str) -> Health {
 // proves: B-8
 pub async fn each_column(live: &Live) {
     let (proxies, connection) = live.through_proxies().await;
-    let catalog = MemberCatalog::new(connection);
+    let catalog = ReplicaCatalog::new(connection);
     let well = read(live, &catalog, "order").await;
     let columns: [(&str, &str, Change); 11] = [
         ("is_readonly", "1", |h| h.readonly = true),
@@ -46,7 +46,7 @@ pub async fn each_column(live: &Live) {
 
 // proves: B-8
 pub async fn real_faults(live: &Live) {
-    let (cluster, catalog) = (&live.cluster, MemberCatalog::new(live.connection()));
+    let (cluster, catalog) = (&live.cluster, ReplicaCatalog::new(live.connection()));
     let becomes = async |what: &str, wanted: fn(&Health) -> bool| {
         let look = || async {
             let health = read(live, &catalog, "faulty").await;

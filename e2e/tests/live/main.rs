@@ -34,7 +34,7 @@ use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::{Clock, Connection, ConnectionSpec, Endpoint, Timeouts, TlsMaterial};
 use publication_protocol::authority::{MutationAnswer, MutationOutcome, Now};
-use publication_protocol::observation::members::{MembersAsk, Scope};
+use publication_protocol::observation::replicas::{ReplicasAsk, Scope};
 use publication_protocol::record::RawRow;
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::identity::{Action, CorrelationToken, Random, ServerUuid};
@@ -100,8 +100,8 @@ fn live_spec(cluster: &ClickHouseCluster, control_database: &str) -> ConnectionS
 }
 
 /// Asks for a table that `catalog::members` has created.
-fn ask(scope: Scope) -> MembersAsk {
-    MembersAsk {
+fn ask(scope: Scope) -> ReplicasAsk {
+    ReplicasAsk {
         scope,
         cluster: CLUSTER.into(),
         database: "my-db".into(),

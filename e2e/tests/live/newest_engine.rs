@@ -7,14 +7,14 @@ use publication_e2e::cluster::CLUSTER;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::catalog::checkup::checkup;
-use publication_operator::clickhouse::catalog::probe::Facade;
-use publication_operator::clickhouse::{DistributedDdl, MemberCatalog, MemberProcesses, sql};
+use publication_operator::clickhouse::catalog::probe::ControlTableDefinition;
+use publication_operator::clickhouse::{DistributedDdl, ReplicaCatalog, ReplicaProcesses, sql};
 use publication_protocol::admission::preflight::PreflightAsk;
 use publication_protocol::driver::ports::{Catalog, Ddl, Processes};
 use publication_protocol::observation::backlog::EntryState;
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::{MembersAsk, Scope};
 use publication_protocol::observation::queue::{HostResult, host_result};
+use publication_protocol::observation::replicas::{ReplicasAsk, Scope};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::identity::{Action, RootId};
 
@@ -55,18 +55,18 @@ fn shop(table: &str) -> TableName {
 async fn control_table(live: &Live) {
     let root = RootId::draw(&random(7));
     live.cluster.create_database(CONTROL).await.unwrap();
-    live.cluster.sql(0, sql::facade_text(CONTROL, root).text()).await.unwrap();
+    live.cluster.sql(0, sql::control_table_text(CONTROL, root).text()).await.unwrap();
     let probe = probes(&live.connection()).await.remove(0);
-    assert_eq!(probe.facades, [Facade::expected(CONTROL, root)]);
+    assert_eq!(probe.control_tables, [ControlTableDefinition::expected(CONTROL, root)]);
     assert_eq!(probe.control_database_engine.as_deref(), Some("Atomic"));
     assert_eq!(probe.ddl_queue_settings.as_deref(), Some("Map(String, String)"));
     assert!(probe.ddl_entry_format_version >= Some(2) && probe.view[0].is_local, "{probe:?}");
 }
 
 async fn tables(live: &Live) {
-    let catalog = MemberCatalog::new(live.connection());
+    let catalog = ReplicaCatalog::new(live.connection());
     for scope in [Scope::Each, Scope::Cluster] {
-        let ask = MembersAsk {
+        let ask = ReplicasAsk {
             scope,
             cluster: CLUSTER.into(),
             database: "shop".into(),
@@ -74,8 +74,8 @@ async fn tables(live: &Live) {
             health_of: Some("orders__pub_1".into()),
             count_of: Some("orders".into()),
         };
-        let answer = catalog.members(&ask).await;
-        let [member] = &answer.members[..] else { panic!("{answer:?}") };
+        let answer = catalog.replicas(&ask).await;
+        let [member] = &answer.replicas[..] else { panic!("{answer:?}") };
         assert!(matches!(member.tables["orders__pub_1"], TableFact::Generation { .. }), "{member:?}");
         assert_eq!(member.tables["absent"], TableFact::Absent);
         let health = member.health.as_ref().unwrap();
@@ -83,11 +83,11 @@ async fn tables(live: &Live) {
     }
     let names = vec!["orders".into(), "orders__retired_0".into()];
     let answer =
-        catalog.states(&MembersAsk { names, database: "shop".into(), ..super::ask(Scope::Each) }).await;
-    assert_eq!(answer.members.len(), 1, "{answer:?}");
+        catalog.states(&ReplicasAsk { names, database: "shop".into(), ..super::ask(Scope::Each) }).await;
+    assert_eq!(answer.replicas.len(), 1, "{answer:?}");
     let present = catalog.borne("shop", &["orders", "absent"], &["orders"]).await.unwrap();
     assert_eq!(present[0].1, ["orders"]);
-    assert_eq!(MemberProcesses::new(live.connection()).running(&["nobody".into()]).await, Some(false));
+    assert_eq!(ReplicaProcesses::new(live.connection()).running(&["nobody".into()]).await, Some(false));
 }
 
 async fn preflight(live: &Live) {
@@ -100,8 +100,8 @@ async fn preflight(live: &Live) {
         replaced_path: Some("/tables".into()),
         backlog: false,
     };
-    let answer = MemberCatalog::new(live.connection()).preflight(&ask).await;
-    let [facts] = &answer.members[..] else { panic!("{answer:?}") };
+    let answer = ReplicaCatalog::new(live.connection()).preflight(&ask).await;
+    let [facts] = &answer.replicas[..] else { panic!("{answer:?}") };
     assert!(facts.definitions.iter().any(|definition| definition.name == shop("seen")), "{facts:?}");
     assert!(facts.tables.iter().any(|table| table.name == "orders" && table.bytes > 0), "{facts:?}");
     assert_eq!(facts.same_path, [shop("orders__pub_1")]);
@@ -143,8 +143,8 @@ async fn writers(live: &Live) {
     ] {
         live.cluster.sql(0, statement).await.unwrap();
     }
-    let answer = MemberCatalog::new(live.connection()).activity().await;
-    let [member] = &answer.members[..] else { panic!("{answer:?}") };
+    let answer = ReplicaCatalog::new(live.connection()).activity().await;
+    let [member] = &answer.replicas[..] else { panic!("{answer:?}") };
     assert_eq!(member.holding, [shop("buffered")]);
     assert_eq!(member.triggers, [(shop("events"), shop("feed"))]);
     let to_orders = member.forwarders.iter().filter(|forwarder| forwarder.clause.contains("orders"));

@@ -8,10 +8,10 @@ use super::{CONTROL, Live, clock, random};
 use publication_e2e::cluster::CLUSTER;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
-use publication_operator::clickhouse::{Authority, DistributedDdl, MemberCatalog, sql};
+use publication_operator::clickhouse::{Authority, DistributedDdl, ReplicaCatalog, sql};
 use publication_protocol::admission::Terms;
 use publication_protocol::authority::Mutation;
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::ports::ControlTable;
 use publication_protocol::driver::publisher::{Ports, Request};
@@ -42,7 +42,7 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
     live.cluster.sql(0, "GRANT ALTER DELETE ON shop.* TO publisher").await.unwrap();
     let root = RootId::draw(&random(7));
     live.cluster.create_database(CONTROL).await.unwrap();
-    for statement in TABLES.iter().copied().chain([sql::facade_text(CONTROL, root).text()]) {
+    for statement in TABLES.iter().copied().chain([sql::control_table_text(CONTROL, root).text()]) {
         live.cluster.sql(0, statement).await.unwrap();
     }
     // 26.3 empties the partition instead.
@@ -56,10 +56,13 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
     let control = Authority::new(Arc::clone(&connection));
     let members = inventory(&probes(&connection).await);
     control
-        .mutate(&members.members[0].server_uuid, &Mutation::Insert(FacadeBinding::of(&members).encode()))
+        .mutate(
+            &members.replicas[0].server_uuid,
+            &Mutation::Insert(ControlTableBinding::of(&members).encode()),
+        )
         .await;
     let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::clone(&world.clock));
-    let catalog = MemberCatalog::new(connection);
+    let catalog = ReplicaCatalog::new(connection);
     let ports =
         Ports { control: &control, catalog: &catalog, ddl: &ddl, owners: &world, environment: &world };
     let mut terms = Terms::default();

@@ -8,8 +8,8 @@ use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::catalog::probe::probe;
-use publication_operator::clickhouse::{Connection, MemberCatalog};
-use publication_protocol::admission::preflight::{Limits, MemberFacts, PreflightAnswer, PreflightAsk};
+use publication_operator::clickhouse::{Connection, ReplicaCatalog};
+use publication_protocol::admission::preflight::{Limits, PreflightAnswer, PreflightAsk, ReplicaFacts};
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::observation::backlog::EntryState;
 use publication_protocol::sql::parse::TableName;
@@ -18,7 +18,7 @@ use std::time::Duration;
 
 const WITHIN: Duration = Duration::from_secs(30);
 
-async fn ask(cluster: &ClickHouseCluster, catalog: &MemberCatalog, backlog: bool) -> PreflightAnswer {
+async fn ask(cluster: &ClickHouseCluster, catalog: &ReplicaCatalog, backlog: bool) -> PreflightAnswer {
     let path = "SELECT zookeeper_path FROM system.replicas WHERE table = 'orders__pub_1'";
     let ask = PreflightAsk {
         cluster: CLUSTER.into(),
@@ -58,13 +58,13 @@ async fn facts_arrive(lane: Lane) {
     let connection = Arc::new(Connection::new(live_spec(&cluster, CONTROL_DATABASE)).unwrap());
     let probes = probe(&connection).await;
     assert!(probes.iter().all(|found| found.answer.is_ok()), "{probes:?}");
-    let catalog = MemberCatalog::new(connection);
+    let catalog = ReplicaCatalog::new(connection);
     let answer = ask(&cluster, &catalog, false).await;
-    assert_eq!((answer.failures.as_slice(), answer.members.len()), (&[][..], 2));
-    assert_eq!(answer.facade, named(CONTROL_DATABASE, "publication_authority"));
+    assert_eq!((answer.failures.as_slice(), answer.replicas.len()), (&[][..], 2));
+    assert_eq!(answer.control_table, named(CONTROL_DATABASE, "publication_authority"));
     assert!(answer.backlog.is_empty());
     let second = cluster.members[1].spec.server_uuid.to_string();
-    for facts in &answer.members {
+    for facts in &answer.replicas {
         check(facts, facts.server_uuid.as_str() == second);
     }
     // An entry that one member has not begun is seen there, with its age; the other has finished it.
@@ -86,7 +86,7 @@ async fn facts_arrive(lane: Lane) {
     .unwrap();
 }
 
-fn check(facts: &MemberFacts, second: bool) {
+fn check(facts: &ReplicaFacts, second: bool) {
     let defined: Vec<&str> = facts.definitions.iter().map(|d| d.name.table.as_str()).collect();
     let uses = facts.tables.iter().find(|t| t.name == "orders").unwrap();
     assert!(uses.bytes > 0);

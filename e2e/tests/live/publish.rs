@@ -4,8 +4,8 @@ use super::authority::{inventory, probes};
 use super::clickhouse_support::intent;
 use super::{Live, clock, random};
 use publication_e2e::cluster::CLUSTER;
-use publication_operator::clickhouse::{Authority, Clock, DistributedDdl, MemberCatalog};
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_operator::clickhouse::{Authority, Clock, DistributedDdl, ReplicaCatalog};
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::authority::{Mutation, Now};
 use publication_protocol::driver::ports::{ControlTable, Environment, Owners};
 use publication_protocol::driver::publisher::{Ports, drive};
@@ -67,9 +67,9 @@ pub async fn publish(live: &Live, target: &str, with_predecessor: bool) {
     let control = Authority::new(Arc::clone(&connection));
     let members = inventory(&probes(&connection).await);
     // B-5: bound once; later cases find it so.
-    let binding = Mutation::Insert(FacadeBinding::of(&members).encode());
-    control.mutate(&members.members[0].server_uuid, &binding).await;
-    let catalog = MemberCatalog::new(connection);
+    let binding = Mutation::Insert(ControlTableBinding::of(&members).encode());
+    control.mutate(&members.replicas[0].server_uuid, &binding).await;
+    let catalog = ReplicaCatalog::new(connection);
     let ports =
         Ports { control: &control, catalog: &catalog, ddl: &ddl, owners: &world, environment: &world };
     let names = Names::new(CLUSTER, "pub-db", target, &candidate).unwrap();

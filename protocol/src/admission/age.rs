@@ -13,18 +13,18 @@ pub(crate) const NODES_LATE_SECONDS_MAX: i64 = 5;
 
 const NEW_CANDIDATE: &str = "Delete this publication, and build a new candidate. To publish these rows anyway, copy them into the new candidate.";
 
-/// When the tables were created and last written to, as every member tells it.
+/// When the tables were created and last written to, as every replica tells it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Creations {
-    /// One for each table on each member.
+    /// One for each table on each replica.
     pub tables: Vec<Creation>,
-    /// one for each partition of each table on each member.
+    /// one for each partition of each table on each replica.
     pub writes: Vec<super::writes::LastWrite>,
     /// Endpoints that gave nothing, with why.
     pub failures: Vec<(String, ReadFailure)>,
 }
 
-/// One table on one member.
+/// One table on one replica.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Creation {
     /// It existed at this Unix time. An ALTER or a new replica can make that later than its creation, unless Keeper tells it.
@@ -33,7 +33,7 @@ pub struct Creation {
     pub transaction: Option<i64>,
     /// The table's UUID.
     pub uuid: String,
-    /// How much younger its nodes in Keeper are than its definition on this member, if the member can compare the two clocks.
+    /// How much younger its nodes in Keeper are than its definition on this replica, if the replica can compare the two clocks.
     pub nodes_late_seconds: Option<i64>,
 }
 
@@ -57,9 +57,9 @@ pub(super) fn cannot_tell(rule: Rule, restored: &str, question: &str) -> Finding
 /// The tables are found by UUID, because their names may have been exchanged since they were admitted.
 pub(crate) fn judge(names: &Names, admitted: &Admitted, answer: &Creations) -> Result<(), Finding> {
     read_failures(&answer.failures).map_or(Ok(()), Err)?;
-    let is_candidate = |uuid: &str| admitted.by_member.iter().any(|own| own.desired.uuid.as_str() == uuid);
+    let is_candidate = |uuid: &str| admitted.by_replica.iter().any(|own| own.desired.uuid.as_str() == uuid);
     let is_live = |uuid: &str| {
-        admitted.by_member.iter().flat_map(|own| &own.predecessor).any(|old| old.uuid.as_str() == uuid)
+        admitted.by_replica.iter().flat_map(|own| &own.predecessor).any(|old| old.uuid.as_str() == uuid)
     };
     // The earliest counts, because a shard that was added later has created both tables anew.
     let candidate = answer.tables.iter().filter(|it| is_candidate(&it.uuid)).min();

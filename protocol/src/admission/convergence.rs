@@ -2,8 +2,8 @@
 
 use super::{Judge, Terms};
 use crate::observation::generation::TableFact;
-use crate::observation::inventory::Member;
-use crate::observation::members::{Health, MembersAnswer};
+use crate::observation::inventory::Replica;
+use crate::observation::replicas::{Health, ReplicasAnswer};
 use crate::observation::replication_queue::QueueError;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -13,7 +13,7 @@ use crate::types::rule::Rule;
 
 impl Judge<'_> {
     /// The rows of the candidate, whose replica groups these are.
-    pub(super) fn convergence(&mut self, rows: RowExpectation, groups: &[Vec<&Member>]) -> Option<u64> {
+    pub(super) fn convergence(&mut self, rows: RowExpectation, groups: &[Vec<&Replica>]) -> Option<u64> {
         // With one group, each replica's count is the table's, and the finding can name the replica that is off.
         let whole = (groups.len() == 1).then_some(rows);
         let counts: Vec<Option<u64>> = groups.iter().map(|group| self.group_rows(group, whole)).collect();
@@ -21,11 +21,12 @@ impl Judge<'_> {
         let sum = counts.iter().fold(0_u64, |sum, count| sum.saturating_add(*count));
         if !rows.admits(sum) {
             // The smallest first, because a status cuts a long message.
-            let mut each: Vec<(u64, &Member)> = counts.into_iter().zip(groups.iter().map(|g| g[0])).collect();
+            let mut each: Vec<(u64, &Replica)> =
+                counts.into_iter().zip(groups.iter().map(|g| g[0])).collect();
             each.sort();
             let each: Vec<String> = each
                 .iter()
-                .map(|(count, member)| format!("{count} on {}", self.inventory.name_of(member)))
+                .map(|(count, replica)| format!("{count} on {}", self.inventory.name_of(replica)))
                 .collect();
             let message = format!(
                 "rows: {sum} counted over all shards, expected {}: {}",
@@ -38,10 +39,10 @@ impl Judge<'_> {
         Some(sum)
     }
 
-    fn group_rows(&mut self, group: &[&Member], whole: Option<RowExpectation>) -> Option<u64> {
+    fn group_rows(&mut self, group: &[&Replica], whole: Option<RowExpectation>) -> Option<u64> {
         let expected = group.len() as u64;
         let mut counts: Vec<(u64, String)> = Vec::new();
-        for (member, answer) in self.members() {
+        for (replica, answer) in self.replicas() {
             if group.iter().all(|its| its.server_uuid != answer.server_uuid) {
                 continue;
             }
@@ -52,7 +53,7 @@ impl Judge<'_> {
                 continue;
             }
             if candidate.is_some() && (answer.health.is_none() || answer.count.is_none()) {
-                let message = format!("candidate: health or row count cannot be read on {member}");
+                let message = format!("candidate: health or row count cannot be read on {replica}");
                 self.findings.push(Rule::B8.waits(ErrorCode::CandidateNotConverged, message));
             }
             let Some(health) = &answer.health else { continue };
@@ -65,22 +66,22 @@ impl Judge<'_> {
             };
             if let Some(field) = unhealthy(&own, expected) {
                 let lost = field.starts_with("lost_part_count").then_some(remedies::LOST_PARTS);
-                let message = format!("candidate: {field} on {member}");
+                let message = format!("candidate: {field} on {replica}");
                 let finding = Rule::B8.waits(ErrorCode::CandidateNotConverged, message);
                 self.findings.push(finding.remedied(lost));
             }
             match (answer.count, whole) {
                 (Some(count), Some(rows)) if !rows.admits(count) => {
-                    let message = format!("rows: {count} counted on {member}, expected {}", describe(rows));
+                    let message = format!("rows: {count} counted on {replica}, expected {}", describe(rows));
                     self.findings.push(Rule::B8.waits(ErrorCode::RowCountMismatch, message));
                 }
-                (Some(count), _) => counts.push((count, member)),
+                (Some(count), _) => counts.push((count, replica)),
                 (None, _) => {}
             }
         }
         if counts.iter().any(|(count, _)| *count != counts[0].0) {
             let each: Vec<String> =
-                counts.iter().map(|(count, member)| format!("{count} on {member}")).collect();
+                counts.iter().map(|(count, replica)| format!("{count} on {replica}")).collect();
             let message = format!("candidate: replicas have different row counts: {}", each.join(", "));
             self.findings.push(Rule::B8.waits(ErrorCode::CandidateNotConverged, message));
             return None;
@@ -101,9 +102,9 @@ pub(crate) fn failing_queue(error: &QueueError) -> Finding {
 }
 
 /// P-2: the shards in which the candidate has no rows. A table of one group has none: `rows` speaks of that very count.
-pub(super) fn empty_shards(groups: &[Vec<&Member>], answer: &MembersAnswer) -> Vec<u32> {
-    let is_empty = |member: &&Member| {
-        answer.members.iter().any(|its| its.server_uuid == member.server_uuid && its.count == Some(0))
+pub(super) fn empty_shards(groups: &[Vec<&Replica>], answer: &ReplicasAnswer) -> Vec<u32> {
+    let is_empty = |replica: &&Replica| {
+        answer.replicas.iter().any(|its| its.server_uuid == replica.server_uuid && its.count == Some(0))
     };
     let empty = groups.iter().filter(|group| groups.len() > 1 && group.iter().all(is_empty));
     empty.map(|group| group[0].shard).collect()
@@ -123,7 +124,7 @@ fn describe(rows: RowExpectation) -> String {
 }
 
 /// B-8: the first field that is not as a healthy replica has it.
-pub fn unhealthy(h: &Health, members: u64) -> Option<String> {
+pub fn unhealthy(h: &Health, replicas: u64) -> Option<String> {
     let checks = [
         (h.readonly, "is_readonly = 1".to_owned()),
         (h.session_expired, "is_session_expired = 1".to_owned()),
@@ -132,8 +133,8 @@ pub fn unhealthy(h: &Health, members: u64) -> Option<String> {
         (h.lost_parts > 0, format!("lost_part_count = {}", h.lost_parts)),
         (h.parts_to_check > 0, format!("parts_to_check = {}", h.parts_to_check)),
         (h.unfinished_mutations > 0, format!("{} unfinished mutations", h.unfinished_mutations)),
-        (h.total_replicas != members, format!("total_replicas = {} of {members}", h.total_replicas)),
-        (h.active_replicas != members, format!("active_replicas = {} of {members}", h.active_replicas)),
+        (h.total_replicas != replicas, format!("total_replicas = {} of {replicas}", h.total_replicas)),
+        (h.active_replicas != replicas, format!("active_replicas = {} of {replicas}", h.active_replicas)),
         (
             h.log_pointer <= h.log_max_index && h.log_max_index > 0,
             format!("log_pointer = {} behind {}", h.log_pointer, h.log_max_index),

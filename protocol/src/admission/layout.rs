@@ -1,8 +1,8 @@
-//! B-7, P-1, P-3: whether what the members have under one name is one table, and whether the candidate fits the target.
+//! B-7, P-1, P-3: whether what the replicas have under one name is one table, and whether the candidate fits the target.
 
 use super::Terms;
 use crate::observation::generation::{GenerationIdentity, Part};
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -34,17 +34,17 @@ impl Side {
 }
 
 /// What one of a table's replica groups is called.
-pub(super) fn whole(groups: &[Vec<&Member>], group: &[&Member]) -> String {
+pub(super) fn whole(groups: &[Vec<&Replica>], group: &[&Replica]) -> String {
     match group.first() {
-        Some(member) if groups.len() > 1 => format!("shard {}", member.shard),
+        Some(replica) if groups.len() > 1 => format!("shard {}", replica.shard),
         _ => "the cluster".to_owned(),
     }
 }
 
-/// A member, and the table that it has under a name.
-type Held<'a> = (&'a Member, &'a GenerationIdentity);
+/// A replica, and the table that it has under a name.
+type Held<'a> = (&'a Replica, &'a GenerationIdentity);
 
-/// A name that is a generation on every member.
+/// A name that is a generation on every replica.
 pub(super) struct Layout<'a> {
     pub(super) side: Side,
     pub(super) name: &'a str,
@@ -54,23 +54,23 @@ pub(super) struct Layout<'a> {
 }
 
 impl<'a> Layout<'a> {
-    pub(super) fn groups(&self) -> Vec<Vec<&'a Member>> {
+    pub(super) fn groups(&self) -> Vec<Vec<&'a Replica>> {
         self.inventory.groups(self.identities.iter().copied())
     }
 
     fn held(&self) -> impl Iterator<Item = Held<'a>> {
-        self.inventory.members.iter().zip(self.identities.iter().copied())
+        self.inventory.replicas.iter().zip(self.identities.iter().copied())
     }
 
-    /// The first two members for which `is` holds.
+    /// The first two replicas for which `is` holds.
     fn pair(&self, is: impl Fn(Held<'a>, Held<'a>) -> bool) -> Option<(Held<'a>, Held<'a>)> {
         self.held().enumerate().find_map(|(at, later)| {
             self.held().take(at).find(|earlier| is(*earlier, later)).map(|earlier| (earlier, later))
         })
     }
 
-    /// Two members of different shards that replicate with each other.
-    fn across_shards(&self) -> Option<(&'a Member, &'a Member)> {
+    /// Two replicas of different shards that replicate with each other.
+    fn across_shards(&self) -> Option<(&'a Replica, &'a Replica)> {
         let (one, other) =
             self.pair(|(a, its), (b, other)| a.shard != b.shard && its.replicates_with(other))?;
         Some((one.0, other.0))
@@ -86,7 +86,7 @@ impl<'a> Layout<'a> {
         faults
     }
 
-    /// P-3: a shard has one Keeper path, all members have the same columns, and the candidate's replicas have the same settings.
+    /// P-3: a shard has one Keeper path, all replicas have the same columns, and the candidate's replicas have the same settings.
     fn differs(&self) -> Option<Finding> {
         let ((one, first), (other, second)) = self.pair(|(a, its), (b, other)| {
             its.differs_in(other).into_iter().any(|part| match part {
@@ -99,9 +99,9 @@ impl<'a> Layout<'a> {
         let in_one_shard = one.shard == other.shard;
         let two_paths =
             in_one_shard && self.inventory.is_sharded() && first.zookeeper_path != second.zookeeper_path;
-        let concerned = |(member, _): &Held<'_>| match in_one_shard {
-            true => member.shard == one.shard,
-            false => *member == one || *member == other,
+        let concerned = |(replica, _): &Held<'_>| match in_one_shard {
+            true => replica.shard == one.shard,
+            false => *replica == one || *replica == other,
         };
         let message = format!(
             "{}: {} is not the same table on {} as on {}: {}{}",
@@ -129,9 +129,9 @@ impl<'a> Layout<'a> {
             parts.remove(&Part::Path);
         }
         let each = |value: fn(&GenerationIdentity) -> &str| -> String {
-            let each = held.iter().map(|(member, identity)| {
+            let each = held.iter().map(|(replica, identity)| {
                 let value = Some(value(identity)).filter(|value| !value.is_empty());
-                format!("{} on {}", value.unwrap_or("none"), self.inventory.name_of(member))
+                format!("{} on {}", value.unwrap_or("none"), self.inventory.name_of(replica))
             });
             each.collect::<Vec<_>>().join(", ")
         };
@@ -152,14 +152,14 @@ impl<'a> Layout<'a> {
             Side::Target => (Rule::P3, remedies::UNREPLICATED_TARGET),
             Side::Candidate => (Rule::B7, remedies::UNREPLICATED_CANDIDATE),
         };
-        let has_peers = |member: &Member| {
-            self.inventory.members.iter().any(|it| it.shard == member.shard && it != member)
+        let has_peers = |replica: &Replica| {
+            self.inventory.replicas.iter().any(|it| it.shard == replica.shard && it != replica)
         };
-        let plain = self.held().filter(|(member, its)| !its.is_replicated() && has_peers(member));
-        let finding = |(member, _): Held<'_>| {
-            let (field, member) = (self.side.field(), self.inventory.name_of(member));
+        let plain = self.held().filter(|(replica, its)| !its.is_replicated() && has_peers(replica));
+        let finding = |(replica, _): Held<'_>| {
+            let (field, replica) = (self.side.field(), self.inventory.name_of(replica));
             let message = format!(
-                "{field}: {} is a MergeTree, not a Replicated*MergeTree table, on {member}",
+                "{field}: {} is a MergeTree, not a Replicated*MergeTree table, on {replica}",
                 self.name
             );
             rule.blocks(self.side.code(), message).remedied(remedy)
@@ -167,7 +167,7 @@ impl<'a> Layout<'a> {
         plain.map(finding).collect()
     }
 
-    /// P-1: the groups are the shards, or one group has all members.
+    /// P-1: the groups are the shards, or one group has all replicas.
     fn partly_shared(&self) -> Option<Finding> {
         let (one, other) = self.across_shards().filter(|_| self.groups().len() > 1)?;
         let message = format!(

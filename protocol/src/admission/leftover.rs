@@ -4,8 +4,8 @@ use super::activity::{self, ActivityAnswer};
 use super::refused_macro;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Inventory;
-use crate::observation::members::MembersAnswer;
-use crate::record::{Ending, Recent, Retained, Slot};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Ending, Recent, Retained, StoredRecord};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX, REPAIR_INFIX};
@@ -40,9 +40,7 @@ pub struct Leftover {
 /// An object or a request from SQL that names a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mention {
-    /// For people.
     pub by: String,
-    /// The table.
     pub table: String,
     /// The age of the object, if the table is its candidate and it has failed without sending anything.
     pub failed_age_seconds: Option<u64>,
@@ -107,17 +105,17 @@ impl Leftover {
         suffix.is_some_and(|(day, random)| is(day, 8, 10) && is(random, 16, 16))
     }
 
-    /// The table on each member, which must be the one that was listed.
+    /// The table on each replica, which must be the one that was listed.
     pub(crate) fn identities(
         &self,
         inventory: &Inventory,
-        answer: &MembersAnswer,
+        answer: &ReplicasAnswer,
     ) -> Result<Vec<Option<GenerationIdentity>>, Finding> {
         let mut identities = Vec::new();
-        for member in &inventory.members {
-            let its = answer.members.iter().find(|its| its.server_uuid == member.server_uuid);
+        for replica in &inventory.replicas {
+            let its = answer.replicas.iter().find(|its| its.server_uuid == replica.server_uuid);
             let (fact, on) =
-                (its.and_then(|its| its.tables.get(&self.names.candidate)), inventory.name_of(member));
+                (its.and_then(|its| its.tables.get(&self.names.candidate)), inventory.name_of(replica));
             if let Some(found) = fact.and_then(refused_macro) {
                 return Err(kept(format!(
                     "its Keeper path has {found}, so it cannot be renamed; drop it yourself"
@@ -147,7 +145,7 @@ impl Leftover {
     pub(crate) fn check_unrecorded(
         &self,
         identities: &[Option<GenerationIdentity>],
-        Slot { record, version }: &Slot,
+        StoredRecord { record, version }: &StoredRecord,
         kube_uid: &str,
     ) -> Result<(), Finding> {
         let name = &self.names.candidate;
@@ -191,7 +189,7 @@ impl Leftover {
         &self,
         identities: &[Option<GenerationIdentity>],
         are_new: &[bool],
-        Slot { record, version }: &Slot,
+        StoredRecord { record, version }: &StoredRecord,
     ) -> Result<(), Finding> {
         let mut on_older = identities.iter().zip(are_new).filter(|(_, is_new)| !**is_new).peekable();
         if on_older.peek().is_none() || on_older.any(|(table, _)| table.is_some()) {
@@ -219,7 +217,7 @@ impl Leftover {
 
     /// No replica may show a writer. Writers to the target do not matter.
     pub(crate) fn check_idle(&self, inventory: &Inventory, answer: &ActivityAnswer) -> Result<(), Finding> {
-        let mut queries = answer.members.iter().flat_map(|its| &its.queries);
+        let mut queries = answer.replicas.iter().flat_map(|its| &its.queries);
         if queries.any(|query| [self.stem(), &format!("{}-copy", self.stem())].contains(&query.id.as_str())) {
             return Err(kept("publish is loading it"));
         }

@@ -22,10 +22,10 @@ pub mod writes;
 
 use crate::observation::database::{LAZY_TABLES, ReplicatedDatabase, is_replicated};
 use crate::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use crate::observation::inventory::{Inventory, InventoryError, Member, MemberView};
-use crate::observation::members::{MemberAnswer, MembersAnswer};
+use crate::observation::inventory::{Inventory, InventoryError, Replica, ReplicaView};
 use crate::observation::no_generation::no_generation;
-use crate::record::{Checked, MemberTables};
+use crate::observation::replicas::{ReplicaAnswer, ReplicasAnswer};
+use crate::record::{Checked, ReplicaTables};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -41,20 +41,20 @@ pub use convergence::unhealthy;
 pub(crate) use convergence::{failing_queue, is_behind};
 pub use terms::Terms;
 
-/// What PREPARED binds, member by member (P-3).
+/// What PREPARED binds, replica by replica (P-3).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Admitted {
-    /// The members.
+    /// The replicas.
     pub inventory: Inventory,
-    /// What the target is now on the first member; none = absent.
+    /// What the target is now on the first replica; none = absent.
     pub predecessor: Option<GenerationIdentity>,
     /// What the candidate is there.
     pub desired: GenerationIdentity,
     /// Rows of the candidate.
     pub row_count: u64,
-    /// Each member's tables, in the order of the inventory.
-    pub by_member: Vec<MemberTables>,
-    /// V-4: the members that do not hold a placed target. The driver adds them.
+    /// Each replica's tables, in the order of the inventory.
+    pub by_replica: Vec<ReplicaTables>,
+    /// V-4: the replicas that do not hold a placed target. The driver adds them.
     pub(crate) others: crate::observation::others::Others,
     /// P-2: shards in which the candidate has no rows, unless the author allows that. Preflight looks at the target there.
     pub empty_shards: Vec<u32>,
@@ -73,15 +73,15 @@ pub struct Admitted {
 }
 
 impl Admitted {
-    /// With nothing but the tables and the rows. None if there is no member.
-    pub fn of(inventory: Inventory, by_member: Vec<MemberTables>, row_count: u64) -> Option<Self> {
-        let MemberTables { predecessor, desired } = by_member.first()?.clone();
+    /// With nothing but the tables and the rows. None if there is no replica.
+    pub fn of(inventory: Inventory, by_replica: Vec<ReplicaTables>, row_count: u64) -> Option<Self> {
+        let ReplicaTables { predecessor, desired } = by_replica.first()?.clone();
         Some(Self {
             inventory,
             predecessor,
             desired,
             row_count,
-            by_member,
+            by_replica,
             others: crate::observation::others::Others::default(),
             empty_shards: Vec::new(),
             database: None,
@@ -94,8 +94,8 @@ impl Admitted {
     }
 
     /// P-1: the replica groups of the candidate.
-    pub fn groups(&self) -> Vec<Vec<&Member>> {
-        self.inventory.groups(self.by_member.iter().map(|tables| &tables.desired))
+    pub fn groups(&self) -> Vec<Vec<&Replica>> {
+        self.inventory.groups(self.by_replica.iter().map(|tables| &tables.desired))
     }
 }
 
@@ -105,7 +105,7 @@ pub fn admit(
     rows: RowExpectation,
     declared_internal_replication: bool,
     terms: &Terms,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
 ) -> Result<Admitted, Vec<Finding>> {
     let inventory = inventory(&names.cluster, declared_internal_replication, answer).map_err(|f| vec![f])?;
     let mut judge = Judge { names, terms, inventory: &inventory, answer, findings: Vec::new() };
@@ -129,12 +129,12 @@ pub fn admit(
     let (Some(candidate), Some(row_count), true) = (candidate, row_count, findings.is_empty()) else {
         return Err(findings);
     };
-    let tables = |(at, desired): (usize, &&GenerationIdentity)| MemberTables {
+    let tables = |(at, desired): (usize, &&GenerationIdentity)| ReplicaTables {
         predecessor: target.as_ref().map(|target| target.identities[at].clone()),
         desired: (*desired).clone(),
     };
-    let by_member: Vec<MemberTables> = candidate.identities.iter().enumerate().map(tables).collect();
-    let admitted = Admitted::of(inventory.clone(), by_member, row_count).ok_or(findings)?;
+    let by_replica: Vec<ReplicaTables> = candidate.identities.iter().enumerate().map(tables).collect();
+    let admitted = Admitted::of(inventory.clone(), by_replica, row_count).ok_or(findings)?;
     // T-2 asks the same of each partition.
     let empty_shards = if allows_empty_shards(rows, terms) || terms.partitions.apply() {
         Vec::new()
@@ -144,15 +144,15 @@ pub fn admit(
     Ok(Admitted { empty_shards, retention: terms.retention.clone(), ..admitted })
 }
 
-/// B-1, B-2: the inventory that all members agree on, from a complete answer only.
-pub fn inventory(cluster: &str, declared: bool, answer: &MembersAnswer) -> Result<Inventory, Finding> {
+/// B-1, B-2: the inventory that all replicas agree on, from a complete answer only.
+pub fn inventory(cluster: &str, declared: bool, answer: &ReplicasAnswer) -> Result<Inventory, Finding> {
     if let Some(finding) = read_failures(&answer.failures) {
         return Err(finding);
     }
-    let views: Vec<MemberView> = answer
-        .members
+    let views: Vec<ReplicaView> = answer
+        .replicas
         .iter()
-        .map(|m| MemberView { server_uuid: m.server_uuid.clone(), rows: m.view.clone() })
+        .map(|m| ReplicaView { server_uuid: m.server_uuid.clone(), rows: m.view.clone() })
         .collect();
     Inventory::agree(cluster, &views, declared).map_err(|error| {
         let topology = error.is_topology() || matches!(error, InventoryError::UnknownCluster(_));
@@ -165,26 +165,26 @@ struct Judge<'a> {
     names: &'a Names,
     terms: &'a Terms,
     inventory: &'a Inventory,
-    answer: &'a MembersAnswer,
+    answer: &'a ReplicasAnswer,
     findings: Vec<Finding>,
 }
 
 impl<'a> Judge<'a> {
     /// By replica, not as the answers came: each look says the same of the same facts.
-    fn members(&self) -> impl Iterator<Item = (String, &'a MemberAnswer)> + use<'a> {
-        let (inventory, answers) = (self.inventory, &self.answer.members);
-        inventory.members.iter().filter_map(move |member| {
-            let its = answers.iter().find(|answer| answer.server_uuid == member.server_uuid)?;
-            Some((inventory.name_of(member), its))
+    fn replicas(&self) -> impl Iterator<Item = (String, &'a ReplicaAnswer)> + use<'a> {
+        let (inventory, answers) = (self.inventory, &self.answer.replicas);
+        inventory.replicas.iter().filter_map(move |replica| {
+            let its = answers.iter().find(|answer| answer.server_uuid == replica.server_uuid)?;
+            Some((inventory.name_of(replica), its))
         })
     }
 
     /// B-2: an answer that does not speak of every name is no evidence that the name is free.
     fn complete(&mut self) {
-        for (member, answer) in self.members() {
+        for (replica, answer) in self.replicas() {
             for name in [&self.names.target, &self.names.candidate] {
                 if !answer.tables.contains_key(name) {
-                    let message = format!("{member} returned no information about table {name}");
+                    let message = format!("{replica} returned no information about table {name}");
                     self.findings.push(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
                 }
             }
@@ -192,10 +192,10 @@ impl<'a> Judge<'a> {
     }
 
     fn databases(&mut self) {
-        for (member, answer) in self.members() {
+        for (replica, answer) in self.replicas() {
             let engine = answer.database_engine.as_deref();
             if engine != Some("Atomic") && !is_replicated(self.answer) {
-                self.findings.push(unsuitable_database(&self.names.database, &member, engine));
+                self.findings.push(unsuitable_database(&self.names.database, &replica, engine));
             }
         }
     }
@@ -212,17 +212,17 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// B-7: absent on all members, or one table on all.
+    /// B-7: absent on all replicas, or one table on all.
     fn target(&mut self) -> Option<Layout<'a>> {
         let facts: Vec<(String, &TableFact)> = self.facts(&self.names.target);
         if facts.iter().all(|(_, fact)| **fact == TableFact::Absent) {
             return None;
         }
         // The target is renamed too, by the exchange and again by the retire step.
-        for (member, fact) in &facts {
+        for (replica, fact) in &facts {
             if let Some(macros) = refused_macro(fact) {
                 let message = format!(
-                    "target: its Keeper path on {member} contains {macros}, so ClickHouse refuses to rename it; a path with {{uuid}} can be renamed"
+                    "target: its Keeper path on {replica} contains {macros}, so ClickHouse refuses to rename it; a path with {{uuid}} can be renamed"
                 );
                 let finding = Rule::B7.blocks(ErrorCode::TargetInvalid, message);
                 self.findings.push(finding.remedied(remedies::TARGET_PATH));
@@ -243,7 +243,7 @@ impl<'a> Judge<'a> {
         Some(target)
     }
 
-    /// B-7: one table on all members, and another than the target.
+    /// B-7: one table on all replicas, and another than the target.
     fn candidate(&mut self, target: Option<&Layout<'a>>) -> Option<Layout<'a>> {
         let facts = self.facts(&self.names.candidate);
         let desired = self.one_table(&facts, Side::Candidate, &self.names.candidate)?;
@@ -253,20 +253,20 @@ impl<'a> Judge<'a> {
             self.findings.push(finding.remedied(remedy));
         };
         let mut replicas = BTreeSet::new();
-        for (member, fact) in &facts {
+        for (replica, fact) in &facts {
             if let TableFact::Generation { identity, replica_name, .. } = fact
                 && identity.is_replicated()
                 && !replicas.insert((&identity.zookeeper_name, &identity.zookeeper_path, replica_name))
             {
                 block(
-                    format!("candidate: its replica name on {member} is also used by another replica"),
+                    format!("candidate: its replica name on {replica} is also used by another replica"),
                     Some(remedies::REPLICA_NAME),
                 );
             }
             if let Some(renames) = refused_macro(fact) {
                 block(
                     format!(
-                        "candidate: its Keeper path on {member} contains {renames}, so ClickHouse refuses to rename it; use {{uuid}}"
+                        "candidate: its Keeper path on {replica} contains {renames}, so ClickHouse refuses to rename it; use {{uuid}}"
                     ),
                     None,
                 );
@@ -276,8 +276,8 @@ impl<'a> Judge<'a> {
     }
 
     fn facts(&self, name: &str) -> Vec<(String, &'a TableFact)> {
-        self.members()
-            .map(|(member, answer)| (member, answer.tables.get(name).unwrap_or(&TableFact::Absent)))
+        self.replicas()
+            .map(|(replica, answer)| (replica, answer.tables.get(name).unwrap_or(&TableFact::Absent)))
             .collect()
     }
 
@@ -290,13 +290,13 @@ impl<'a> Judge<'a> {
         let (field, code, target) = (side.field(), side.code(), side == Side::Target);
         let is_on_some = facts.iter().any(|(_, fact)| fact.identity().is_some());
         let if_missing = target.then_some(remedies::TARGET_MISSING);
-        for (member, fact) in facts {
+        for (replica, fact) in facts {
             let (found, remedy) = match fact {
                 TableFact::Generation { .. } => continue,
                 TableFact::Absent => ("is missing".to_owned(), if_missing),
                 TableFact::Other(other) => (why_no_generation(other), no_generation(target, other)),
             };
-            let message = format!("{field}: {name} {found} on {member}");
+            let message = format!("{field}: {name} {found} on {replica}");
             let distributed = target && matches!(fact, TableFact::Other(other) if other.is_distributed());
             let rule = if distributed { Rule::P4 } else { Rule::B7 };
             let is_on_others = !target && is_on_some && **fact == TableFact::Absent;
@@ -328,18 +328,18 @@ fn refused_macro(fact: &TableFact) -> Option<&str> {
 }
 
 /// Objects to a replica that lacks the database, or has it with this engine (B-3).
-pub(crate) fn unsuitable_database(database: &str, member: &str, engine: Option<&str>) -> Finding {
+pub(crate) fn unsuitable_database(database: &str, replica: &str, engine: Option<&str>) -> Finding {
     let (why, remedy) = match engine {
-        None => (format!("does not exist on {member}; create it on every replica"), remedies::DATABASE),
+        None => (format!("does not exist on {replica}; create it on every replica"), remedies::DATABASE),
         Some(engine) if engine.ends_with(LAZY_TABLES) => (
             format!(
-                "has the setting lazy_load_tables on {member}, which hides the keys and parts of unused tables"
+                "has the setting lazy_load_tables on {replica}, which hides the keys and parts of unused tables"
             ),
             remedies::LAZY_DATABASE,
         ),
         Some(engine) => (
             format!(
-                "has the engine {engine} on {member}; it must be Atomic on every replica, or Replicated on every replica"
+                "has the engine {engine} on {replica}; it must be Atomic on every replica, or Replicated on every replica"
             ),
             remedies::DATABASE,
         ),

@@ -1,19 +1,19 @@
-//! the checks of D-1, for a new table that is the target on some members and has another name on the rest.
+//! the checks of D-1, for a new table that is the target on some replicas and has another name on the rest.
 //!
-//! The members are read once for each name. The answers are put together as they would be if nothing had been renamed.
+//! The replicas are read once for each name. The answers are put together as they would be if nothing had been renamed.
 
 use super::Terms;
 use super::checks::{CheckTerms, ContentAnswer, ContentAsk, recheck};
 use super::revalidation::Revalidation;
 use crate::admission::revalidation::revalidate;
 use crate::observation::generation::TableFact;
-use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use crate::observation::replicas::{ReplicaAnswer, ReplicasAnswer, ReplicasAsk, Scope};
 use crate::record::Record;
 use crate::types::code::ErrorCode;
 use crate::types::identity::{Names, ServerUuid};
 use crate::types::rule::Rule;
 
-/// Members that have the two tables under the same names.
+/// Replicas that have the two tables under the same names.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Place {
     /// The new table's name.
@@ -24,10 +24,10 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Groups the members, given as their server and the names of the new and the old table.
-    pub(crate) fn all<'a>(members: impl Iterator<Item = (&'a ServerUuid, &'a str, &'a str)>) -> Vec<Self> {
+    /// Groups the replicas, given as their server and the names of the new and the old table.
+    pub(crate) fn all<'a>(replicas: impl Iterator<Item = (&'a ServerUuid, &'a str, &'a str)>) -> Vec<Self> {
         let mut places: Vec<Self> = Vec::new();
-        for (server, new, old) in members {
+        for (server, new, old) in replicas {
             match places.iter_mut().find(|place| place.new == new && place.old == old) {
                 Some(place) => place.servers.push(server.clone()),
                 None => places.push(Self { new: new.into(), old: old.into(), servers: vec![server.clone()] }),
@@ -36,8 +36,8 @@ impl Place {
         places
     }
 
-    pub(crate) fn ask(&self, names: &Names) -> MembersAsk {
-        MembersAsk {
+    pub(crate) fn ask(&self, names: &Names) -> ReplicasAsk {
+        ReplicasAsk {
             scope: Scope::Each,
             cluster: names.cluster.clone(),
             database: names.database.clone(),
@@ -47,17 +47,17 @@ impl Place {
         }
     }
 
-    /// Adds what this place's members answered to [`Self::ask`].
-    pub(crate) fn collect(&self, names: &Names, answer: &MembersAnswer, all: &mut MembersAnswer) {
-        let renamed = |member: &MemberAnswer| {
+    /// Adds what this place's replicas answered to [`Self::ask`].
+    pub(crate) fn collect(&self, names: &Names, answer: &ReplicasAnswer, all: &mut ReplicasAnswer) {
+        let renamed = |replica: &ReplicaAnswer| {
             let fact = |(name, of): (&String, &String)| -> Option<(String, TableFact)> {
-                Some((name.clone(), member.tables.get(of)?.clone()))
+                Some((name.clone(), replica.tables.get(of)?.clone()))
             };
             let pairs = [(&names.target, &self.old), (&names.candidate, &self.new)];
-            MemberAnswer { tables: pairs.into_iter().filter_map(fact).collect(), ..member.clone() }
+            ReplicaAnswer { tables: pairs.into_iter().filter_map(fact).collect(), ..replica.clone() }
         };
-        let own = answer.members.iter().filter(|member| self.servers.contains(&member.server_uuid));
-        all.members.extend(own.map(renamed));
+        let own = answer.replicas.iter().filter(|replica| self.servers.contains(&replica.server_uuid));
+        all.replicas.extend(own.map(renamed));
         if all.failures.is_empty() {
             all.failures.clone_from(&answer.failures);
         }
@@ -67,10 +67,10 @@ impl Place {
         ContentAsk { table: self.new.clone(), target: self.old.clone(), ..ContentAsk::new(names, checks) }
     }
 
-    /// Adds what this place's members answered to [`Self::content_ask`]. The others may have failed for lack of the name.
+    /// Adds what this place's replicas answered to [`Self::content_ask`]. The others may have failed for lack of the name.
     pub(crate) fn collect_contents(&self, answer: &ContentAnswer, all: &mut ContentAnswer) {
-        all.members
-            .extend(answer.members.iter().filter(|(server, _)| self.servers.contains(server)).cloned());
+        all.replicas
+            .extend(answer.replicas.iter().filter(|(server, _)| self.servers.contains(server)).cloned());
     }
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn judge(
     record: &Record,
     declared_internal_replication: bool,
     terms: &Terms,
-    collected: &MembersAnswer,
+    collected: &ReplicasAnswer,
 ) -> Revalidation {
     let terms = Terms { unreplicated_targets: true, ..terms.clone() };
     revalidate(record, declared_internal_replication, &terms, collected)

@@ -2,10 +2,10 @@
 
 use super::inventory;
 use crate::observation::generation::TableFact;
-use crate::observation::inventory::{Inventory, Member};
-use crate::observation::members::MembersAnswer;
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::others::Others;
-use crate::record::{Placement, Slot};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Placement, StoredRecord};
 use crate::types::canonical::Digest;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
@@ -17,15 +17,15 @@ const APPLY: &str = "Apply a TablePlacement for the table, and wait until it is 
 const RECLAIM: &str = "Apply the table's TablePlacement, and run `kubectl publication reclaim` for it. To keep the copy, add the replica to the placement.";
 const RECLAIM_OR_CREATE: &str = "Have the platform run `kubectl publication reclaim` for the table's TablePlacement, or create the candidate on that replica too.";
 
-/// What the members' answer shows of a placed table. The default is that of a table on every member.
+/// What the replicas' answer shows of a placed table. The default is that of a table on every replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Located {
-    /// The members that take no part in the publication.
+    /// The replicas that take no part in the publication.
     pub others: Others,
     /// Those of them that have the candidate. A transition reclaims these copies first.
-    pub surplus: Vec<Member>,
-    /// R-6: the holders that lack the table of a rollback, although some member has it. A transition copies it to them first.
-    pub lacking: Vec<Member>,
+    pub surplus: Vec<Replica>,
+    /// R-6: the holders that lack the table of a rollback, although some replica has it. A transition copies it to them first.
+    pub lacking: Vec<Replica>,
     /// What stands against the publication.
     pub against: Vec<Finding>,
     /// What it goes ahead with.
@@ -34,14 +34,14 @@ pub struct Located {
 
 /// The placement that an admission goes by. A table that is back on every replica stores none, but the generation that a rollback
 /// `restores` may be from a time when it had fewer holders.
-pub(crate) fn in_force(slot: Option<&Slot>, restores: Option<Digest>) -> Option<Placement> {
-    let record = &slot?.record;
+pub(crate) fn in_force(current: Option<&StoredRecord>, restores: Option<Digest>) -> Option<Placement> {
+    let record = &current?.record;
     if let Some(stored) = &record.extension.placement {
         return Some((**stored).clone());
     }
     let restores = restores?;
     let is_placed = record.generations().iter().any(|kept| kept.operation == restores && kept.placed);
-    is_placed.then(|| Placement::new(record.payload.inventory.members.clone(), Vec::new(), false))
+    is_placed.then(|| Placement::new(record.payload.inventory.replicas.clone(), Vec::new(), false))
 }
 
 /// Leaves in the answer of an admission what the holders will show once the candidate's surplus copies are reclaimed.
@@ -49,16 +49,16 @@ pub(crate) fn locate(
     names: &Names,
     (declared, restores): (bool, bool),
     placement: &Placement,
-    answer: &mut MembersAnswer,
+    answer: &mut ReplicasAnswer,
 ) -> Located {
-    // Admission reports members that do not agree on who they are.
+    // Admission reports replicas that do not agree on who they are.
     let Ok(cluster) = inventory(&names.cluster, declared, answer) else { return Located::default() };
     let others = placement.others_in(&cluster);
     let holders = others.holders(&cluster);
-    let surplus: Vec<Member> = others.having(&names.candidate, answer).into_iter().cloned().collect();
-    let mut lacking = holders.members.clone();
+    let surplus: Vec<Replica> = others.having(&names.candidate, answer).into_iter().cloned().collect();
+    let mut lacking = holders.replicas.clone();
     lacking.retain(|holder| fact(answer, holder, &names.candidate) == Some(&TableFact::Absent));
-    if surplus.is_empty() && lacking.len() == holders.members.len() {
+    if surplus.is_empty() && lacking.len() == holders.replicas.len() {
         lacking.clear();
     }
     let unplaced = others.having(&names.target, answer).into_iter().map(|other| {
@@ -73,7 +73,7 @@ pub(crate) fn locate(
     if !restores {
         against.extend(only_on_wanted(names, &std::mem::take(&mut lacking), placement, &cluster));
     }
-    leave_out(others.members(), names, answer);
+    leave_out(others.replicas(), names, answer);
     others.narrow(answer);
     Located { others, surplus, lacking, against, warnings }
 }
@@ -84,8 +84,10 @@ pub(crate) fn shard_without_holder(
     cluster: &Inventory,
     holders: &Inventory,
 ) -> Option<Finding> {
-    let bare =
-        cluster.members.iter().find(|member| holders.members.iter().all(|it| it.shard != member.shard))?;
+    let bare = cluster
+        .replicas
+        .iter()
+        .find(|replica| holders.replicas.iter().all(|it| it.shard != replica.shard))?;
     let message = format!("target: the placement of {target} has no replica in shard {}", bare.shard);
     Some(Rule::V4.blocks(ErrorCode::TargetInvalid, message).remedied(APPLY))
 }
@@ -93,8 +95,8 @@ pub(crate) fn shard_without_holder(
 /// Such a copy still answers readers, so it must get the new table too.
 fn unreclaimed(target: &str, placement: &Placement, cluster: &Inventory) -> Option<Finding> {
     let holders = placement.holders_in(cluster);
-    let surplus = placement.serving_in(cluster).into_iter().filter(|member| !holders.contains(member));
-    let names: Vec<String> = surplus.map(|member| cluster.name_of(member)).collect();
+    let surplus = placement.serving_in(cluster).into_iter().filter(|replica| !holders.contains(replica));
+    let names: Vec<String> = surplus.map(|replica| cluster.name_of(replica)).collect();
     (!names.is_empty()).then(|| {
         let message = format!(
             "target: the surplus copy of {target} on {} is not reclaimed yet, so it is replaced too",
@@ -107,12 +109,12 @@ fn unreclaimed(target: &str, placement: &Placement, cluster: &Inventory) -> Opti
 /// The candidate is missing only where the target is surplus.
 fn only_on_wanted(
     names: &Names,
-    lacking: &[Member],
+    lacking: &[Replica],
     placement: &Placement,
     cluster: &Inventory,
 ) -> Option<Finding> {
     let holders = placement.holders_in(cluster);
-    let first = lacking.first().filter(|_| !lacking.iter().any(|member| holders.contains(&member)))?;
+    let first = lacking.first().filter(|_| !lacking.iter().any(|replica| holders.contains(&replica)))?;
     let message = format!(
         "candidate: {} is missing on {}, whose surplus copy of {} is not reclaimed yet and still serves readers",
         names.candidate,
@@ -122,12 +124,12 @@ fn only_on_wanted(
     Some(Rule::V4.waits(ErrorCode::CandidateInvalid, message).remedied(RECLAIM_OR_CREATE))
 }
 
-/// Takes these members out, also from the number of replicas that the holders' candidates report.
-fn leave_out(others: &[Member], names: &Names, answer: &mut MembersAnswer) {
+/// Takes these replicas out, also from the number of replicas that the holders' candidates report.
+fn leave_out(others: &[Replica], names: &Names, answer: &mut ReplicasAnswer) {
     let copies = others.iter().filter_map(|other| fact(answer, other, &names.candidate)?.identity().cloned());
     let copies: Vec<_> = copies.collect();
-    answer.members.retain(|its| others.iter().all(|other| other.server_uuid != its.server_uuid));
-    for its in &mut answer.members {
+    answer.replicas.retain(|its| others.iter().all(|other| other.server_uuid != its.server_uuid));
+    for its in &mut answer.replicas {
         let own = its.tables.get(&names.candidate).and_then(TableFact::identity);
         if let Some((own, health)) = own.zip(its.health.as_mut()) {
             let leaving = copies.iter().filter(|copy| copy.replicates_with(own)).count() as u64;
@@ -137,16 +139,16 @@ fn leave_out(others: &[Member], names: &Names, answer: &mut MembersAnswer) {
     }
 }
 
-fn fact<'a>(answer: &'a MembersAnswer, member: &Member, name: &str) -> Option<&'a TableFact> {
-    answer.members.iter().find(|its| its.server_uuid == member.server_uuid)?.tables.get(name)
+fn fact<'a>(answer: &'a ReplicasAnswer, replica: &Replica, name: &str) -> Option<&'a TableFact> {
+    answer.replicas.iter().find(|its| its.server_uuid == replica.server_uuid)?.tables.get(name)
 }
 
-/// D-1: another member has got one of the two tables since admission.
+/// D-1: another replica has got one of the two tables since admission.
 pub(crate) fn appeared(
     names: &Names,
     others: &Others,
     holders: &Inventory,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
 ) -> Option<Finding> {
     [&names.target, &names.candidate].into_iter().find_map(|name| {
         let other = others.whole(holders).name_of(others.having(name, answer).first()?);
@@ -168,8 +170,8 @@ impl Located {
     /// What `plan` says about the transition that comes before the publication, if one does.
     pub(crate) fn transition(&self, cluster: &Inventory) -> Vec<Finding> {
         let steps = [("copies it to", &self.lacking), ("reclaims its copy on", &self.surplus)];
-        let told = steps.into_iter().filter(|(_, members)| !members.is_empty()).map(|(step, members)| {
-            let names: Vec<String> = members.iter().map(|member| cluster.name_of(member)).collect();
+        let told = steps.into_iter().filter(|(_, replicas)| !replicas.is_empty()).map(|(step, replicas)| {
+            let names: Vec<String> = replicas.iter().map(|replica| cluster.name_of(replica)).collect();
             let message =
                 format!("candidate: the operator first {step} {}, as the target is placed", names.join(", "));
             Rule::V4.warns(ErrorCode::CandidateInvalid, message).remedied("No action is needed.")

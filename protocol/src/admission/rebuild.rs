@@ -106,7 +106,7 @@ pub(crate) fn referenced() -> Finding {
 
 /// Outside of its rebuild, a marked table would refuse inserts, or may have only some of its rows (Y-6).
 pub(crate) fn marked(names: &Names, facts: &PreflightAnswer) -> Option<Finding> {
-    let tables = facts.members.iter().flat_map(|its| &its.definitions);
+    let tables = facts.replicas.iter().flat_map(|its| &its.definitions);
     let mut own = tables.filter(|it| it.name.database == names.database && it.name.table == names.candidate);
     let mark = own.find_map(|it| Mark::ALL.into_iter().find(|mark| mark.is_in(&it.create_query)))?;
     let message = format!(

@@ -3,7 +3,7 @@
 use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Inventory;
-use crate::observation::members::MembersAnswer;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::record::{Record, Retained, Retention};
 use crate::sql::quoting::identifier;
 use crate::types::canonical::Digest;
@@ -78,7 +78,7 @@ fn not_retained(names: &Names, operation: Digest) -> Finding {
     Rule::R6.blocks(ErrorCode::GenerationNotRetained, message)
 }
 
-/// What one member has under the name of a retained generation.
+/// What one replica has under the name of a retained generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Holding<'a> {
     Generation(&'a GenerationIdentity),
@@ -86,17 +86,17 @@ pub(crate) enum Holding<'a> {
     AnotherTable,
 }
 
-/// `recorded` is the inventory that the generation's identities follow. None: the member did not speak of the name.
+/// `recorded` is the inventory that the generation's identities follow. None: the replica did not speak of the name.
 pub(crate) fn holding<'a>(
     kept: &Retained,
     recorded: &Inventory,
     server: &ServerUuid,
-    answer: &'a MembersAnswer,
+    answer: &'a ReplicasAnswer,
 ) -> Option<Holding<'a>> {
-    let at = recorded.members.iter().position(|member| member.server_uuid == *server);
+    let at = recorded.replicas.iter().position(|replica| replica.server_uuid == *server);
     let identity = at.and_then(|at| kept.identities.get(at)?.as_ref());
-    let member = answer.members.iter().find(|member| member.server_uuid == *server)?;
-    Some(match member.tables.get(&kept.name)? {
+    let replica = answer.replicas.iter().find(|replica| replica.server_uuid == *server)?;
+    Some(match replica.tables.get(&kept.name)? {
         TableFact::Absent => Holding::Nothing,
         TableFact::Generation { identity: found, .. } if kept.is(identity, found) => {
             Holding::Generation(found)
@@ -105,16 +105,16 @@ pub(crate) fn holding<'a>(
     })
 }
 
-/// No member has the generation, and some have another table under its name. RESTORE gives a table a new UUID, so nothing proves what that
+/// No replica has the generation, and some have another table under its name. RESTORE gives a table a new UUID, so nothing proves what that
 /// table is, and only a person may drop it.
 pub(crate) fn replaced(
     names: &Names,
     kept: &Retained,
     recorded: &Inventory,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
 ) -> Option<Finding> {
     let any = |is: fn(Holding<'_>) -> bool| {
-        answer.members.iter().filter_map(|its| holding(kept, recorded, &its.server_uuid, answer)).any(is)
+        answer.replicas.iter().filter_map(|its| holding(kept, recorded, &its.server_uuid, answer)).any(is)
     };
     if any(|it| matches!(it, Holding::Generation(_))) || !any(|it| it == Holding::AnotherTable) {
         return None;
@@ -139,21 +139,21 @@ pub(crate) fn judge_candidate(
     names: &Names,
     generations: &[Retained],
     (recorded, now): (&Inventory, &Inventory),
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Some(kept) = generations.iter().find(|kept| kept.name == names.candidate) {
-        for member in &now.members {
-            let found = match holding(kept, recorded, &member.server_uuid, answer) {
+        for replica in &now.replicas {
+            let found = match holding(kept, recorded, &replica.server_uuid, answer) {
                 Some(Holding::Nothing) => "is missing",
                 Some(Holding::AnotherTable) => "is not the table that was retained",
                 Some(Holding::Generation(_)) | None => continue,
             };
-            let message = format!("restore.operationId: {} {found} on {}", kept.name, now.name_of(member));
+            let message = format!("restore.operationId: {} {found} on {}", kept.name, now.name_of(replica));
             findings.push(Rule::R6.blocks(ErrorCode::GenerationNotRetained, message));
         }
     }
-    let candidates = || answer.members.iter().filter_map(|m| m.tables.get(&names.candidate)?.identity());
+    let candidates = || answer.replicas.iter().filter_map(|m| m.tables.get(&names.candidate)?.identity());
     if let Some(kept) = generations.iter().find(|kept| candidates().any(|table| is_below(table, kept))) {
         let message = format!(
             "candidate: its replication path is below that of {}, and would be deleted from Keeper when that table expires",

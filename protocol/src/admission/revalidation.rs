@@ -1,10 +1,10 @@
-//! D-1: right before the dispatch, the members are read again and judged against what PREPARED bound.
+//! D-1: right before the dispatch, the replicas are read again and judged against what PREPARED bound.
 
 use crate::admission::layout::whole;
 use crate::admission::{Admitted, Terms, admit};
-use crate::observation::members::MembersAnswer;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::observation::unread::read_failures;
-use crate::record::{MemberTables, Record};
+use crate::record::{Record, ReplicaTables};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -17,12 +17,12 @@ pub enum Revalidation {
     Holds,
     /// It does not: release, and admit anew.
     Changed(Finding),
-    /// A member cannot be read: wait (C-10).
+    /// A replica cannot be read: wait (C-10).
     Unreadable(Finding),
 }
 
 impl Revalidation {
-    /// Adds the worst finding of [`crate::admission::activity::judge`]. A writer or a forbidding profile may last for hours, so the slot
+    /// Adds the worst finding of [`crate::admission::activity::judge`]. A writer or a forbidding profile may last for hours, so the record
     /// is released; a replica that did not answer is waited for.
     pub(crate) fn and(self, activity: Option<Finding>) -> Self {
         match (self, activity) {
@@ -38,18 +38,18 @@ pub fn revalidate(
     record: &Record,
     declared_internal_replication: bool,
     terms: &Terms,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
 ) -> Revalidation {
     if let Some(finding) = read_failures(&answer.failures) {
         return Revalidation::Unreadable(finding);
     }
     let p = &record.payload;
     let recorded = record.tables();
-    let differs = |now: &Admitted, differs: fn(&MemberTables, &MemberTables) -> bool| {
-        now.by_member.iter().zip(&recorded).any(|(now, then)| differs(now, then))
+    let differs = |now: &Admitted, differs: fn(&ReplicaTables, &ReplicaTables) -> bool| {
+        now.by_replica.iter().zip(&recorded).any(|(now, then)| differs(now, then))
     };
     match admit(&p.names, p.rows, declared_internal_replication, terms, answer) {
-        // C-10: a member that did not answer is waited for, with or without a failure to show for it.
+        // C-10: a replica that did not answer is waited for, with or without a failure to show for it.
         Err(findings) => match findings.into_iter().next() {
             Some(finding) if finding.is_about(Rule::B2) => Revalidation::Unreadable(finding),
             Some(finding) => Revalidation::Changed(finding),
@@ -74,10 +74,10 @@ pub fn revalidate(
     }
 }
 
-fn extra_replica(admitted: &Admitted, answer: &MembersAnswer) -> Option<Finding> {
+fn extra_replica(admitted: &Admitted, answer: &ReplicasAnswer) -> Option<Finding> {
     let groups = admitted.groups();
     groups.iter().find_map(|group| {
-        let own = answer.members.iter().filter(|its| group.iter().any(|m| m.server_uuid == its.server_uuid));
+        let own = answer.replicas.iter().filter(|its| group.iter().any(|m| m.server_uuid == its.server_uuid));
         let found = own.filter_map(|m| m.health.as_ref()).map(|h| h.total_replicas).max()?;
         (found > group.len() as u64).then(|| {
             let message = format!(

@@ -2,9 +2,9 @@
 
 use crate::authority::Now;
 use crate::observation::generation::{GenerationIdentity, TableFact};
-use crate::observation::inventory::{ClusterRow, Inventory, Member};
-use crate::observation::members::{Health, MemberAnswer, MembersAnswer};
+use crate::observation::inventory::{ClusterRow, Inventory, Replica};
 use crate::observation::queue::{Binding, Receipt};
+use crate::observation::replicas::{Health, ReplicaAnswer, ReplicasAnswer};
 use crate::record::{Dispatch, Payload, Record, Retained};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
@@ -32,12 +32,12 @@ pub(crate) fn server(n: u32) -> ServerUuid {
     ServerUuid::parse(&format!("00000000-0000-0000-0000-{n:012}")).expect("a UUID")
 }
 
-pub(crate) fn member(n: u32) -> Member {
-    Member { shard: 1, replica: n, host: format!("h{n}"), port: 9000, server_uuid: server(n) }
+pub(crate) fn replica(n: u32) -> Replica {
+    Replica { shard: 1, number: n, host: format!("h{n}"), port: 9000, server_uuid: server(n) }
 }
 
-pub(crate) fn inventory(members: u32) -> Inventory {
-    Inventory { cluster: "c".into(), members: (1..=members).map(member).collect() }
+pub(crate) fn inventory(replicas: u32) -> Inventory {
+    Inventory { cluster: "c".into(), replicas: (1..=replicas).map(replica).collect() }
 }
 
 pub(crate) fn names() -> Names {
@@ -68,7 +68,7 @@ pub(crate) fn fact(identity: GenerationIdentity, at: u32) -> TableFact {
 }
 
 /// One shard whose replicas are healthy, and have the target and a candidate of ten rows.
-pub(crate) fn admissible(members: u32) -> MembersAnswer {
+pub(crate) fn admissible(replicas: u32) -> ReplicasAnswer {
     let answer = |at: u32| {
         let row = |n: u32| ClusterRow {
             shard: 1,
@@ -80,17 +80,17 @@ pub(crate) fn admissible(members: u32) -> MembersAnswer {
         };
         let tables =
             [(TARGET, OLD), (CANDIDATE, NEW)].map(|(name, n)| (name.to_owned(), fact(generation(n), at)));
-        MemberAnswer {
+        ReplicaAnswer {
             server_uuid: server(at),
             server_version: "25.8".into(),
-            view: (1..=members).map(row).collect(),
+            view: (1..=replicas).map(row).collect(),
             database_engine: Some("Atomic".into()),
             tables: tables.into(),
-            health: Some(healthy(members.into())),
+            health: Some(healthy(replicas.into())),
             count: Some(10),
         }
     };
-    MembersAnswer { members: (1..=members).map(answer).collect(), failures: Vec::new() }
+    ReplicasAnswer { replicas: (1..=replicas).map(answer).collect(), failures: Vec::new() }
 }
 
 pub(crate) fn healthy(replicas: u64) -> Health {
@@ -104,14 +104,14 @@ pub(crate) fn healthy(replicas: u64) -> Health {
 }
 
 /// The record that follows the admission of [`admissible`].
-pub(crate) fn prepared(members: u32) -> Record {
+pub(crate) fn prepared(replicas: u32) -> Record {
     let sample = Record::sample();
     let payload = Payload {
         names: names(),
         rows: ANY_ROWS,
         row_count: 10,
-        inventory_digest: inventory(members).digest(),
-        inventory: inventory(members),
+        inventory_digest: inventory(replicas).digest(),
+        inventory: inventory(replicas),
         predecessor: Some(generation(OLD)),
         desired: generation(NEW),
         ..sample.payload
@@ -142,7 +142,7 @@ pub(crate) fn dispatch(record: &mut Record, phase: Phase, action: Action) {
     });
 }
 
-/// The queue entry of a statement that has ended with this code on two members.
+/// The queue entry of a statement that has ended with this code on two replicas.
 pub(crate) fn ended(code: u32) -> (Binding, Receipt) {
     let binding = Binding { entry: "query-0000000001".into(), query_digest: digest(3) };
     (binding, Receipt::of([1, 2].map(|at| (server(at), code)).into()))
@@ -154,7 +154,7 @@ pub(crate) fn account(record: &mut Record, code: u32) {
     (last.entry, last.receipt) = (Some(binding), Some(receipt));
 }
 
-/// The table that operation `n` has replaced, on two members.
+/// The table that operation `n` has replaced, on two replicas.
 pub(crate) fn retained(n: u8) -> Retained {
     Retained {
         operation: digest(n),

@@ -3,7 +3,7 @@
 use super::age::{Creation, Creations, cannot_tell};
 use super::{Terms, read_failures};
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Load, MemberTables, Retained};
+use crate::record::{Load, ReplicaTables, Retained};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -15,12 +15,12 @@ use std::collections::BTreeMap;
 const STOP_WRITERS: &str = "To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and build a new candidate. To drop what they wrote, create a new publication with discardWrites: true (--discard-writes).";
 const UNDO: &str = "To keep those rows, run `rebuild --undo`. To go back without them, create a new rollback with discardWrites: true (--hide-new-rows).";
 
-/// The last write to one partition, as one member tells it. Merges and fetches are no writes.
+/// The last write to one partition, as one replica tells it. Merges and fetches are no writes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct LastWrite {
     /// The table's UUID.
     pub uuid: String,
-    /// The same on the members that share these rows.
+    /// The same on the replicas that share these rows.
     pub group: String,
     /// The partition's id.
     pub partition: String,
@@ -80,7 +80,7 @@ pub(crate) struct Writes<'a> {
 
 impl<'a> Writes<'a> {
     pub(crate) fn of(
-        tables: &[MemberTables],
+        tables: &[ReplicaTables],
         loads: &'a [Load],
         answer: &'a Creations,
     ) -> Result<Self, Finding> {

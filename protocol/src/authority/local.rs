@@ -11,7 +11,6 @@ pub use crate::sql::local::Local;
 pub struct LocalOrder {
     /// Where it goes.
     pub server: ServerUuid,
-    /// What it does.
     pub statement: Local,
     /// Its `log_comment`, from which its `query_id` is derived.
     pub token: CorrelationToken,
@@ -57,7 +56,6 @@ pub enum LocalOutcome {
 pub struct SyncAsk {
     /// The replica's server.
     pub server: ServerUuid,
-    /// The table.
     pub table: TableName,
     /// How long the server may wait before it answers with error 159.
     pub wait_seconds: u64,

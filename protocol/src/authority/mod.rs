@@ -6,7 +6,7 @@ pub mod local;
 pub mod read;
 pub mod refusal;
 
-use crate::record::{RawRow, Record, Slot, VersionedRow};
+use crate::record::{RawRow, Record, StoredRecord, VersionedRow};
 use crate::sql::parse::Statement;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, CorrelationToken, ServerUuid};
@@ -57,13 +57,9 @@ impl Mutation {
 /// C-3: beside the key.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Predicate {
-    /// `_version`.
     pub version: u64,
-    /// `operation_id`.
     pub operation_id: String,
-    /// `fence_token`.
     pub fence_token: String,
-    /// `phase`.
     pub phase: String,
 }
 
@@ -135,7 +131,7 @@ impl Expected {
 /// A record that was written and read back, with the statements that this permits.
 #[derive(Debug)]
 pub(crate) struct Verified {
-    pub(crate) slot: Slot,
+    pub(crate) stored: StoredRecord,
     pub(crate) permit: Option<DispatchPermit>,
     pub(crate) local: Vec<local::LocalPermit>,
 }
@@ -168,7 +164,7 @@ impl PendingCas {
     /// The INSERT of a first record (C-2), or the versioned update `from` a record (C-3). `statement` is what the permit will
     /// allow. Only a dispatching edge of the transition table has one.
     pub(crate) fn new(
-        from: Option<&Slot>,
+        from: Option<&StoredRecord>,
         write: impl Into<Write>,
         statement: Option<Statement>,
         server: ServerUuid,
@@ -177,7 +173,7 @@ impl PendingCas {
         let Write { record, orders: local } = write.into();
         let record = record.sealed();
         let written = record.encode();
-        let update = |from: &Slot| {
+        let update = |from: &StoredRecord| {
             let expected = Predicate {
                 version: from.version,
                 operation_id: from.record.operation.to_string(),
@@ -195,7 +191,7 @@ impl PendingCas {
     }
 
     /// The key, and the server that must be read: the one that was written to.
-    pub fn exact_read(&self) -> (ServerUuid, String) {
+    pub(crate) fn exact_read(&self) -> (ServerUuid, String) {
         (self.expected.server.clone(), self.expected.row.target_key.clone())
     }
 
@@ -215,8 +211,8 @@ impl PendingCas {
             lifts_drop_limit: lifts_drop_limit && action == Action::Drop,
         });
         let local = self.local.into_iter().map(|order| local::LocalPermit { order, begun: self.begun });
-        let slot = Slot { record: self.record, version: self.expected.version };
-        Ok(Verified { slot, permit, local: local.collect() })
+        let stored = StoredRecord { record: self.record, version: self.expected.version };
+        Ok(Verified { stored, permit, local: local.collect() })
     }
 
     /// What is being written, without its statements.

@@ -75,7 +75,7 @@ impl Refusal {
         Some(Self { token: permit.token().clone(), server: permit.server().clone(), verb, error })
     }
 
-    /// Whether the record still waits for the refused statement, and the initiator is still a member.
+    /// Whether the record still waits for the refused statement, and the initiator is still a replica.
     pub(crate) fn is_open_in(&self, record: &Record) -> bool {
         let last = record.last_dispatch().filter(|last| last.entry.is_none());
         !record.phase.is_final()

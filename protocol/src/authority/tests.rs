@@ -1,4 +1,4 @@
-use super::control_table::FacadeBinding;
+use super::control_table::ControlTableBinding;
 use super::local::{Local, LocalOrder};
 use super::*;
 use crate::admission::samples::{self, digest, inventory, now, prepared, server, table_name};
@@ -78,18 +78,18 @@ fn a_permit_for_one_server_expires() {
 // proves: O-2
 #[test]
 fn an_upgrade_writes_the_current_format_whichever_format_the_binding_has() {
-    let old = FacadeBinding { schema: 1, ..FacadeBinding::of(&inventory(2)) };
+    let old = ControlTableBinding { schema: 1, ..ControlTableBinding::of(&inventory(2)) };
     let upgrade = old.upgrade(&VersionedRow { row: old.encode(), version: 0 });
     let Some(Mutation::Update { row, .. }) = upgrade else { panic!("{upgrade:?}") };
-    assert!(FacadeBinding::is_current_format(&row));
+    assert!(ControlTableBinding::is_current_format(&row));
 }
 
 // proves: B-5
 #[test]
 fn a_cluster_that_shares_no_server_with_the_binding_is_taken_for_a_clone() {
-    let own = FacadeBinding::of(&inventory(2));
+    let own = ControlTableBinding::of(&inventory(2));
     for (bound, remedy) in [([1, 3], remedies::REBOUND), ([3, 4], remedies::CLONE)] {
-        let row = FacadeBinding { servers: bound.map(server).into(), ..own.clone() }.encode();
+        let row = ControlTableBinding { servers: bound.map(server).into(), ..own.clone() }.encode();
         assert_eq!(own.matches(&row).unwrap_err().remedy, Some(remedy));
     }
 }

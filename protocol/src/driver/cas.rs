@@ -2,7 +2,7 @@
 
 use super::ports::ControlTable;
 use crate::authority::{Mutation, Now, PendingCas, Unverified, Verified, Write};
-use crate::record::{Slot, VersionedRow};
+use crate::record::{StoredRecord, VersionedRow};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -12,7 +12,7 @@ use crate::types::rule::Rule;
 pub(super) async fn write(
     control: &impl ControlTable,
     server: &ServerUuid,
-    from: Option<&Slot>,
+    from: Option<&StoredRecord>,
     next: impl Into<Write>,
     now: Now,
 ) -> Result<Verified, Unverified> {

@@ -4,16 +4,16 @@
 use crate::authority::read::AuthorityRead;
 use crate::observation::backlog::{Backlog, EntryState};
 use crate::observation::failure::ReadFailure;
-use crate::observation::inventory::{Inventory, Member, place};
-use crate::observation::members::{MemberAnswer, MembersAnswer};
+use crate::observation::inventory::{Inventory, Replica, place};
 use crate::observation::queue::{HostResult, QueueView};
+use crate::observation::replicas::{ReplicaAnswer, ReplicasAnswer};
 use crate::types::identity::ServerUuid;
 use crate::types::limits::STATEMENT_EXPECTED_MS;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Members that a message names; the rest is counted.
-const MEMBERS_NAMED_MAX: usize = 3;
+/// Replicas that a message names; the rest is counted.
+const REPLICAS_NAMED_MAX: usize = 3;
 
 /// Ages are told in steps: a status that counted seconds would be written at every look.
 const AGE_STEPS: [(u64, &str); 7] = [
@@ -26,20 +26,20 @@ const AGE_STEPS: [(u64, &str); 7] = [
     (60, "over 1 min"),
 ];
 
-/// Why a member has not finished the entry; the surest first.
+/// Why a replica has not finished the entry; the surest first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 pub enum StuckCause {
     /// It does not answer.
     #[strum(serialize = "MemberUnreachable")]
     Unreachable,
-    /// Its own `system.clusters` does not have exactly its own row as local: it never takes the entry for its own (K07).
+    /// Its own `system.clusters` does not have exactly its own row as local: it never takes the entry for its own.
     HostNotLocal,
     /// It answers, but cannot read what lies in Keeper, where the entry is.
     KeeperUnreachable,
     /// Its replica of the target is read-only.
     #[strum(serialize = "MemberReadOnly")]
     ReadOnly,
-    /// Each host runs its entries in order, and this one comes first (K13).
+    /// Each host runs its entries in order, and this one comes first.
     OlderEntry(Blocking),
     /// It has begun the entry and is not done.
     #[strum(serialize = "StatementRunning")]
@@ -51,17 +51,17 @@ pub enum StuckCause {
     Unexplained,
 }
 
-/// An older entry that a member has not finished. Never its text.
+/// An older entry that a replica has not finished. Never its text.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Blocking {
     /// Its name.
     pub entry: String,
-    /// What it is on the member that waits behind it.
+    /// What it is on the replica that waits behind it.
     pub here: EntryState,
     /// Since its creation, by the clock of the server that was asked.
     pub age_s: u64,
-    /// Every member that has not finished it.
-    pub unfinished: Vec<(Member, EntryState)>,
+    /// Every replica that has not finished it.
+    pub unfinished: Vec<(Replica, EntryState)>,
 }
 
 impl StuckCause {
@@ -130,13 +130,13 @@ impl StuckCause {
 
 impl std::fmt::Display for Blocking {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let sharded = self.unfinished.iter().any(|(member, _)| member.shard > 1);
+        let sharded = self.unfinished.iter().any(|(replica, _)| replica.shard > 1);
         let on: Vec<String> = self
             .unfinished
             .iter()
-            .take(MEMBERS_NAMED_MAX)
-            .map(|(member, state)| {
-                format!("{} {}", place(sharded.then_some(member.shard), member.replica), state.as_str())
+            .take(REPLICAS_NAMED_MAX)
+            .map(|(replica, state)| {
+                format!("{} {}", place(sharded.then_some(replica.shard), replica.number), state.as_str())
             })
             .collect();
         let more = more(self.unfinished.len());
@@ -144,17 +144,16 @@ impl std::fmt::Display for Blocking {
     }
 }
 
-/// A member that is waited for.
+/// A replica that is waited for.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Waited {
-    /// Who.
-    pub member: Member,
+    pub replica: Replica,
     /// Likely causes, the surest first; never empty.
     pub causes: Vec<StuckCause>,
 }
 
 impl Waited {
-    /// For the member's line of a status: the causes, then what to do about the surest.
+    /// For the replica's line of a status: the causes, then what to do about the surest.
     pub fn line(&self) -> String {
         let what: Vec<String> = self.causes.iter().map(StuckCause::what).collect();
         let remedy = self.causes.first().map_or("", StuckCause::remedy);
@@ -165,45 +164,44 @@ impl Waited {
 /// A statement that does not progress.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Stuck {
-    /// Its entry.
     pub entry: String,
     /// By replica number; never empty.
-    pub members: Vec<Waited>,
+    pub replicas: Vec<Waited>,
 }
 
 impl Stuck {
     /// The surest of all causes.
     pub fn cause(&self) -> Option<&StuckCause> {
-        self.members.iter().filter_map(|waited| waited.causes.first()).min()
+        self.replicas.iter().filter_map(|waited| waited.causes.first()).min()
     }
 
-    /// One member's part.
+    /// One replica's part.
     pub fn of(&self, server: &ServerUuid) -> Option<&Waited> {
-        self.members.iter().find(|waited| waited.member.server_uuid == *server)
+        self.replicas.iter().find(|waited| waited.replica.server_uuid == *server)
     }
 
     /// The whole of it in one line.
     pub fn message(&self) -> String {
-        self.message_naming(Member::name)
+        self.message_naming(Replica::name)
     }
 
-    /// The same, with every member's shard if the inventory has several.
+    /// The same, with every replica's shard if the inventory has several.
     pub fn message_in(&self, inventory: &Inventory) -> String {
-        self.message_naming(|member| inventory.name_of(member))
+        self.message_naming(|replica| inventory.name_of(replica))
     }
 
-    fn message_naming(&self, name: impl Fn(&Member) -> String) -> String {
+    fn message_naming(&self, name: impl Fn(&Replica) -> String) -> String {
         let each: Vec<String> = self
-            .members
+            .replicas
             .iter()
-            .take(MEMBERS_NAMED_MAX)
+            .take(REPLICAS_NAMED_MAX)
             .map(|waited| {
                 let rule = waited.causes.first().map_or(Rule::F.id(), StuckCause::rule);
-                format!("{}: {} ({rule})", name(&waited.member), waited.line())
+                format!("{}: {} ({rule})", name(&waited.replica), waited.line())
             })
             .collect();
-        let (all, each) = (self.members.len(), each.join(", "));
-        let who = if all > MEMBERS_NAMED_MAX { format!("{all} replicas: {each}, …") } else { each };
+        let (all, each) = (self.replicas.len(), each.join(", "));
+        let who = if all > REPLICAS_NAMED_MAX { format!("{all} replicas: {each}, …") } else { each };
         format!("DDL entry {} is not progressing and is never sent again; waiting for {who}", self.entry)
     }
 }
@@ -225,11 +223,11 @@ pub fn is_overdue(seen_for_ms: u64) -> bool {
     seen_for_ms > STATEMENT_EXPECTED_MS
 }
 
-/// What the members' own answers tell, without the queue. `read` is of the authority, which lies in Keeper like the
+/// What the replicas' own answers tell, without the queue. `read` is of the authority, which lies in Keeper like the
 /// queue: who answers but cannot read it has no Keeper.
 pub fn signs(
     inventory: &Inventory,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
     read: &AuthorityRead,
 ) -> BTreeMap<ServerUuid, StuckCause> {
     // A missing right, or a missing table, is no missing Keeper.
@@ -238,28 +236,28 @@ pub fn signs(
     };
     let some_silent = read.failures.iter().any(silent);
     let no_keeper = |server: &ServerUuid| some_silent && read.rows.iter().all(|(who, _)| who != server);
-    let sign = |member: &Member| {
-        let Some(found) = answer.members.iter().find(|m| m.server_uuid == member.server_uuid) else {
+    let sign = |replica: &Replica| {
+        let Some(found) = answer.replicas.iter().find(|m| m.server_uuid == replica.server_uuid) else {
             return Some(StuckCause::Unreachable);
         };
-        if !is_local(found, member) {
+        if !is_local(found, replica) {
             return Some(StuckCause::HostNotLocal);
         }
         let health = found.health.as_ref();
         // A replica without metadata in Keeper is read-only and shows an exception, although its session works.
         let no_session = health.is_some_and(|h| h.session_expired || (h.keeper_exception && !h.readonly));
-        if no_session || no_keeper(&member.server_uuid) {
+        if no_session || no_keeper(&replica.server_uuid) {
             return Some(StuckCause::KeeperUnreachable);
         }
         health.is_some_and(|h| h.readonly).then_some(StuckCause::ReadOnly)
     };
-    let signs = inventory.members.iter().map(|member| (member, sign(member)));
-    signs.filter_map(|(member, sign)| Some((member.server_uuid.clone(), sign?))).collect()
+    let signs = inventory.replicas.iter().map(|replica| (replica, sign(replica)));
+    signs.filter_map(|(replica, sign)| Some((replica.server_uuid.clone(), sign?))).collect()
 }
 
-fn is_local(found: &MemberAnswer, member: &Member) -> bool {
+fn is_local(found: &ReplicaAnswer, replica: &Replica) -> bool {
     let mut local = found.view.iter().filter(|row| row.is_local);
-    local.next().is_some_and(|row| row.host == member.host && row.port == member.port)
+    local.next().is_some_and(|row| row.host == replica.host && row.port == replica.port)
         && local.next().is_none()
 }
 
@@ -272,32 +270,32 @@ pub fn diagnose(
     signs: &BTreeMap<ServerUuid, StuckCause>,
     backlog: Option<&[Backlog]>,
 ) -> Option<Stuck> {
-    let waited = inventory.members.iter().filter(|m| unfinished.contains(&m.server_uuid));
-    let members: Vec<Waited> = waited
-        .filter_map(|member| {
-            let mut causes: Vec<StuckCause> = signs.get(&member.server_uuid).cloned().into_iter().collect();
+    let waited = inventory.replicas.iter().filter(|m| unfinished.contains(&m.server_uuid));
+    let replicas: Vec<Waited> = waited
+        .filter_map(|replica| {
+            let mut causes: Vec<StuckCause> = signs.get(&replica.server_uuid).cloned().into_iter().collect();
             match backlog {
                 // What it does not explain by itself, the queue may.
-                Some(rows) => causes.extend(of_queue(inventory, entry, member, causes.is_empty(), rows)?),
+                Some(rows) => causes.extend(of_queue(inventory, entry, replica, causes.is_empty(), rows)?),
                 None if causes.is_empty() => causes.push(StuckCause::Unexplained),
                 None => {}
             }
-            Some(Waited { member: member.clone(), causes })
+            Some(Waited { replica: replica.clone(), causes })
         })
         .collect();
-    (!members.is_empty()).then(|| Stuck { entry: entry.to_owned(), members })
+    (!replicas.is_empty()).then(|| Stuck { entry: entry.to_owned(), replicas })
 }
 
-/// None when the member has finished meanwhile. `alone`: nothing else explains it.
+/// None when the replica has finished meanwhile. `alone`: nothing else explains it.
 fn of_queue(
     inventory: &Inventory,
     entry: &str,
-    member: &Member,
+    replica: &Replica,
     alone: bool,
     rows: &[Backlog],
 ) -> Option<Vec<StuckCause>> {
     let here: Vec<&Backlog> =
-        rows.iter().filter(|row| row.host == member.host && row.port == member.port).collect();
+        rows.iter().filter(|row| row.host == replica.host && row.port == replica.port).collect();
     let own = here.iter().find(|row| row.entry == entry)?;
     let older = here.iter().filter(|row| comes_before(&row.entry, entry));
     // The one that is being run holds the others up; if none is, the first in line is waited for.
@@ -319,9 +317,9 @@ fn of_queue(
 
 fn blocking_entry(inventory: &Inventory, older: &Backlog, rows: &[Backlog]) -> Blocking {
     let on = rows.iter().filter(|row| row.entry == older.entry);
-    let mut unfinished: Vec<(Member, EntryState)> =
+    let mut unfinished: Vec<(Replica, EntryState)> =
         on.filter_map(|row| Some((inventory.by_endpoint(&row.host, row.port)?.clone(), row.state))).collect();
-    unfinished.sort_by_key(|(member, _)| (member.shard, member.replica));
+    unfinished.sort_by_key(|(replica, _)| (replica.shard, replica.number));
     unfinished.dedup();
     Blocking { entry: older.entry.clone(), here: older.state, age_s: older.age_s, unfinished }
 }
@@ -340,7 +338,7 @@ fn age(seconds: u64) -> &'static str {
 }
 
 fn more(all: usize) -> String {
-    match all.saturating_sub(MEMBERS_NAMED_MAX) {
+    match all.saturating_sub(REPLICAS_NAMED_MAX) {
         0 => String::new(),
         more => format!(" and {more} more"),
     }

@@ -9,24 +9,23 @@ use std::collections::BTreeMap;
 /// What the last completed publication made of a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Published {
-    /// Its database.
     pub database: String,
     /// Its name.
     pub target: String,
-    /// The first member's table.
+    /// The first replica's table.
     digest: Digest,
-    /// Each member's table. Empty when a later operation found the target changed, so that only the digest is known.
+    /// Each replica's table. Empty when a later operation found the target changed, so that only the digest is known.
     tables: BTreeMap<ServerUuid, GenerationIdentity>,
-    /// V-4: the members that must have it, if it is placed.
+    /// V-4: the replicas that must have it, if it is placed.
     holders: Option<Vec<ServerUuid>>,
 }
 
-/// How a member's table differs from the published one, worst first.
+/// How a replica's table differs from the published one, worst first.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr, strum::VariantArray,
 )]
 pub enum Difference {
-    /// The member has no table of this name, or hides it from the operator's user.
+    /// The replica has no table of this name, or hides it from the operator's user.
     Missing,
     /// Another table has the name.
     Replaced,
@@ -55,17 +54,17 @@ impl Published {
                     .filter(|_| payload.predecessor.as_ref().is_some_and(|old| old.digest() == digest))
             }
         });
-        let members = payload.inventory.members.iter().map(|member| member.server_uuid.clone());
-        let tables = members.zip(bound).filter_map(|(server, table)| Some((server, table?))).collect();
+        let replicas = payload.inventory.replicas.iter().map(|replica| replica.server_uuid.clone());
+        let tables = replicas.zip(bound).filter_map(|(server, table)| Some((server, table?))).collect();
         let names = &payload.names;
         let cluster = record.cluster();
         let holders = record.extension.placement.as_ref().map(|placement| {
-            placement.holders_in(&cluster).into_iter().map(|member| member.server_uuid.clone()).collect()
+            placement.holders_in(&cluster).into_iter().map(|replica| replica.server_uuid.clone()).collect()
         });
         Some(Self { database: names.database.clone(), target: names.target.clone(), digest, tables, holders })
     }
 
-    /// The members that differ. `found` has what every member of the cluster has under the target's name.
+    /// The replicas that differ. `found` has what every replica of the cluster has under the target's name.
     pub fn differences(&self, found: &[(ServerUuid, TableFact)]) -> Vec<(ServerUuid, Difference)> {
         let restored =
             found.iter().any(|(_, fact)| fact.identity().is_some_and(|t| t.digest() == self.digest));
@@ -89,7 +88,7 @@ impl Published {
         differing.chain(gone.map(|holder| (holder.clone(), Difference::Missing))).collect()
     }
 
-    /// A member that joined after the publication has its own UUID for the same Keeper path.
+    /// A replica that joined after the publication has its own UUID for the same Keeper path.
     fn is_replicated_by(&self, table: &GenerationIdentity) -> bool {
         self.tables.values().any(|published| published.replicates_with(table))
     }

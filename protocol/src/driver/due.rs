@@ -19,7 +19,7 @@ pub struct Upkeep {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Task {
-    /// Finish the move that holds the slot.
+    /// Finish the move that holds the record.
     Resume,
     Move(Retained, Destination),
 }

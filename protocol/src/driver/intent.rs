@@ -5,7 +5,9 @@ use crate::admission::{Admitted, Terms};
 use crate::authority::Now;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
-use crate::record::{Ending, Extension, MemberTables, Owner, Payload, Recent, Record, SCHEMA_VERSION, Slot};
+use crate::record::{
+    Ending, Extension, Owner, Payload, Recent, Record, ReplicaTables, SCHEMA_VERSION, StoredRecord,
+};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -20,7 +22,7 @@ use crate::types::rule::Rule;
 pub struct Intent {
     /// Identifies the operation.
     pub operation: Digest,
-    /// Root of the facade, from the PublicationCluster's status.
+    /// Root of the control table, from the PublicationCluster's status.
     pub root: RootId,
     /// Names the cluster, the database and both tables.
     pub names: Names,
@@ -54,7 +56,7 @@ pub struct Intent {
     pub replaces: Option<TableUuid>,
     /// What the candidate was when it was last looked at, by the status. It only forbids.
     pub publishes: Option<TableUuid>,
-    /// The platform no longer lets the object publish: nothing begins, and a slot that was only prepared is released.
+    /// The platform no longer lets the object publish: nothing begins, and a record that was only prepared is released.
     pub denied: Option<Finding>,
 }
 
@@ -64,25 +66,25 @@ impl Intent {
         target_key(self.root, &self.names.cluster, &self.names.database, &self.names.target)
     }
 
-    /// PREPARED, for a free slot or over a final one (C-2, C-8, H-3).
+    /// PREPARED, for a free record or over a final one (C-2, C-8, H-3).
     pub(crate) fn prepare(
         &self,
-        over: Option<&Slot>,
+        over: Option<&StoredRecord>,
         admitted: Admitted,
         now: Now,
         random: &Random,
     ) -> Result<Record, Finding> {
-        if let Some(slot) = over
-            && edge(Actor::Taker, slot.record.phase, Phase::Prepared) != Some(Edge::TakeOver)
+        if let Some(stored) = over
+            && edge(Actor::Taker, stored.record.phase, Phase::Prepared) != Some(Edge::TakeOver)
         {
             return Err(invariant());
         }
-        self.check_slot(over)?;
+        self.check_record(over)?;
         let Admitted {
             inventory,
             desired,
             row_count,
-            by_member,
+            by_replica,
             others,
             database,
             checked,
@@ -92,19 +94,19 @@ impl Intent {
             loads,
             ..
         } = admitted;
-        let before = over.map(|slot| slot.record.tables()).unwrap_or_default();
-        let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
-        self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
-        check_path(&before, &by_member)?;
+        let before = over.map(|stored| stored.record.tables()).unwrap_or_default();
+        let is_own = over.is_some_and(|stored| stored.record.operation == self.operation);
+        self.check_direction(if is_own { &before } else { &[] }, &by_replica)?;
+        check_path(&before, &by_replica)?;
         let mut record = self.first_record(over, inventory, desired, now, random);
         record.payload.row_count = row_count;
         let inherited =
-            over.map(|slot| slot.record.inheritance(&record.payload.inventory)).unwrap_or_default();
+            over.map(|stored| stored.record.inheritance(&record.payload.inventory)).unwrap_or_default();
         let loads = loads.unwrap_or(inherited.loads);
         let references = assessed.map_or(inherited.references, |assessed| assessed.references);
         record.extension =
             Extension { retention, database, checked, partial, others, loads, references, ..inherited };
-        record.bind(by_member);
+        record.bind(by_replica);
         check_size(&record)?;
         Ok(record)
     }
@@ -112,7 +114,7 @@ impl Intent {
     /// What any operation starts from when it takes the record. Fences, history and verdicts outlive the one before it.
     pub(super) fn first_record(
         &self,
-        over: Option<&Slot>,
+        over: Option<&StoredRecord>,
         inventory: Inventory,
         desired: GenerationIdentity,
         now: Now,
@@ -156,11 +158,11 @@ impl Intent {
         Self { operation, plan: operation, names, rows, ..self.clone() }
     }
 
-    /// B-7 (m), C-9, api: what the slot's history refuses.
-    pub(crate) fn check_slot(&self, over: Option<&Slot>) -> Result<(), Finding> {
-        let Some(slot) = over else { return Ok(()) };
-        let recent = slot.record.recent_with_self(slot.version);
-        let fences = slot.record.fences();
+    /// B-7 (m), C-9, api: what the record's history refuses.
+    pub(crate) fn check_record(&self, over: Option<&StoredRecord>) -> Result<(), Finding> {
+        let Some(stored) = over else { return Ok(()) };
+        let recent = stored.record.recent_with_self(stored.version);
+        let fences = stored.record.fences();
         let candidate = &self.names.candidate;
         let is_spent = |r: &Recent| r.ending != Ending::Released && &r.candidate == candidate;
         if recent.iter().any(is_spent) || fences.iter().any(|f| &f.name == candidate) {
@@ -173,12 +175,12 @@ impl Intent {
         if fences.len() >= FENCED_NAMES_MAX {
             return Err(too_many_fences(fences.len()));
         }
-        self.check_newer(slot)
+        self.check_newer(stored)
     }
 
     /// api: an object does not publish over a newer one.
-    pub(crate) fn check_newer(&self, slot: &Slot) -> Result<(), Finding> {
-        let recent = slot.record.recent_with_self(slot.version);
+    pub(crate) fn check_newer(&self, stored: &StoredRecord) -> Result<(), Finding> {
+        let recent = stored.record.recent_with_self(stored.version);
         // Between two publications of partitions, their lists decide (T-1).
         let both_partial = |r: &Recent| self.names.is_partial() && self.names.is_source(&r.candidate);
         if let Some(newer) = recent.iter().find(|r| self.is_older_than(r) && !both_partial(r)) {
@@ -193,7 +195,7 @@ impl Intent {
 
     /// An object never brings back the table that it was to replace (D-1). Somebody who exchanged the names by hand while it
     /// waited would lose the new generation.
-    fn check_direction(&self, prepared: &[MemberTables], now: &[MemberTables]) -> Result<(), Finding> {
+    fn check_direction(&self, prepared: &[ReplicaTables], now: &[ReplicaTables]) -> Result<(), Finding> {
         let (target, candidate) = (&self.names.target, &self.names.candidate);
         let was_target = |uuid: &TableUuid| {
             self.replaces.as_ref() == Some(uuid) || predecessors(prepared).any(|old| old.uuid == *uuid)
@@ -220,13 +222,13 @@ impl Intent {
     }
 }
 
-fn predecessors(by_member: &[MemberTables]) -> impl Iterator<Item = &GenerationIdentity> {
-    by_member.iter().filter_map(|tables| tables.predecessor.as_ref())
+fn predecessors(by_replica: &[ReplicaTables]) -> impl Iterator<Item = &GenerationIdentity> {
+    by_replica.iter().filter_map(|tables| tables.predecessor.as_ref())
 }
 
 /// What the last publication replaced is dropped, but a server removes it from Keeper minutes later, with all that lies
 /// below its path (G-3).
-fn check_path(before: &[MemberTables], now: &[MemberTables]) -> Result<(), Finding> {
+fn check_path(before: &[ReplicaTables], now: &[ReplicaTables]) -> Result<(), Finding> {
     let below = |old: &GenerationIdentity| {
         let rests = now.iter().map(|tables| tables.desired.zookeeper_path.strip_prefix(&old.zookeeper_path));
         old.is_replicated() && rests.flatten().any(|rest| rest.starts_with('/'))
@@ -239,15 +241,15 @@ fn check_path(before: &[MemberTables], now: &[MemberTables]) -> Result<(), Findi
 }
 
 /// PREPARED -> RELEASED (C-10) or DISPATCHING -> RELEASED (C-12).
-pub(crate) fn release(slot: &Slot, now: Now) -> Option<Record> {
-    edge(Actor::Own, slot.record.phase, Phase::Released)?;
-    let mut next = slot.record.clone();
+pub(crate) fn release(stored: &StoredRecord, now: Now) -> Option<Record> {
+    edge(Actor::Own, stored.record.phase, Phase::Released)?;
+    let mut next = stored.record.clone();
     next.phase = Phase::Released;
     next.payload.updated_ms = now.wall_ms;
     Some(next)
 }
 
-/// An operation takes the slot only if its record fits to the end (C-9).
+/// An operation takes the record only if its payload fits to the end (C-9).
 pub(crate) fn check_size(record: &Record) -> Result<(), Finding> {
     let (bytes, limit) = (record.worst_case_bytes(), RECORD_V2_BYTES_MAX);
     if bytes > limit {

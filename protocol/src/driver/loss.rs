@@ -30,17 +30,17 @@ pub struct Relying {
     pub names: Names,
 }
 
-/// A table on a member.
+/// A table on a replica.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Borne {
-    /// How the member is named to people.
-    pub member: String,
+    /// How the replica is named to people.
+    pub replica: String,
     /// What it has.
     pub table: TableName,
 }
 
-/// The field names a root that is lost: the cluster's own, or one that an unresolved object has shown. The facade is
-/// gone from every member, so what any of them rests on is gone.
+/// The field names a root that is lost: the cluster's own, or one that an unresolved object has shown. The control table is
+/// gone from every replica, so what any of them rests on is gone.
 pub fn accepted(field: &str, lost: &BTreeSet<RootId>) -> Result<RootId, Finding> {
     let shown: Vec<String> = lost.iter().map(ToString::to_string).collect();
     let gone = format!("the control table with root {} is gone from every replica", shown.join(", "));
@@ -82,7 +82,7 @@ pub fn may_end(relying: &[Relying], queue: &[QueueRow], tables: &[Borne]) -> Res
         .filter_map(|borne| {
             let of = relying.iter().find(|relying| is_of(&relying.names, &borne.table))?;
             let TableName { database, table } = &borne.table;
-            Some(format!("{database}.{table} of {} on {}", of.object, borne.member))
+            Some(format!("{database}.{table} of {} on {}", of.object, borne.replica))
         })
         .collect();
     let mut against = Vec::new();
@@ -123,8 +123,8 @@ fn some(names: impl ExactSizeIterator<Item = String>) -> String {
     if more == 0 { shown } else { format!("{shown} and {more} more") }
 }
 
-/// Whether the record of an unresolved object is lost although the facade is there (F-2). `since` is kept between looks:
-/// since when members show less than the object (C-13).
+/// Whether the record of an unresolved object is lost although the control table is there (F-2). `since` is kept between looks:
+/// since when replicas show less than the object (C-13).
 pub fn is_lost(
     intent: &Intent,
     read: &AuthorityRead,

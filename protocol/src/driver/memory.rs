@@ -16,7 +16,7 @@ pub enum Requeue {
 pub struct Memory {
     /// A record version, and when this observer first read it (monotonic) (D-5).
     pub seen: Option<(u64, u64)>,
-    /// Since when members disagree (C-13).
+    /// Since when replicas disagree (C-13).
     pub stale_since: Option<u64>,
     /// Since when the present trouble lasts (F-3).
     pub trouble_since: Option<u64>,

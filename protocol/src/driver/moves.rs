@@ -1,13 +1,13 @@
-//! the record with which a move takes the slot, and what must hold before it does.
+//! what a move writes to take the record, and what must hold before it does.
 
 use crate::admission::retention::{Holding, holding, is_below};
 use crate::authority::Now;
 use crate::driver::intent::{Intent, check_size, invariant, too_many_fences};
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::{GenerationIdentity, TableFact};
-use crate::observation::inventory::{Inventory, Member};
-use crate::observation::members::MembersAnswer;
-use crate::record::{Destination, Extension, MemberTables, Move, Record, Retained, Slot};
+use crate::observation::inventory::{Inventory, Replica};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Destination, Extension, Move, Record, ReplicaTables, Retained, StoredRecord};
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::canonical::Canonical;
@@ -19,11 +19,11 @@ use crate::types::phase::{Actor, Phase, edge};
 use crate::types::remedies;
 use crate::types::rule::Rule;
 
-/// A move that is about to take the slot.
+/// A move that is about to take the record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct PlannedMove {
     /// The record that it replaces.
-    pub(crate) over: Slot,
+    pub(crate) over: StoredRecord,
     pub(crate) generation: Retained,
     pub(crate) to: Destination,
     /// the record does not list the table. Its identities were just read, in the order of the present inventory.
@@ -31,7 +31,7 @@ pub(crate) struct PlannedMove {
 }
 
 impl PlannedMove {
-    /// The names that every member is asked about.
+    /// The names that every replica is asked about.
     pub(crate) fn names(&self) -> Vec<String> {
         let mut names = vec![self.over.record.payload.names.target.clone(), self.generation.name.clone()];
         if let Destination::Candidate(name) = &self.to {
@@ -40,17 +40,17 @@ impl PlannedMove {
         names
     }
 
-    /// The move's first record. It is COMPLETED at once if no member has the generation any more.
+    /// The move's first record. It is COMPLETED at once if no replica has the generation any more.
     ///
     /// Whatever would keep the move from finishing is found here, before it holds up publications.
     pub(crate) fn record(
         &self,
         intent: &Intent,
         (inventory, database): (Inventory, Option<ReplicatedDatabase>),
-        answer: &MembersAnswer,
+        answer: &ReplicasAnswer,
         (now, random): (Now, &Random),
     ) -> Result<Record, Finding> {
-        let Slot { record: last, version } = &self.over;
+        let StoredRecord { record: last, version } = &self.over;
         edge(Actor::Taker, last.phase, Phase::Prepared).ok_or_else(invariant)?;
         let fenced = last.fences();
         if fenced.len() >= FENCED_NAMES_MAX {
@@ -67,13 +67,13 @@ impl PlannedMove {
             return Err(Rule::R5.blocks(ErrorCode::UnsafeCleanupIdentity, message));
         }
         let recorded = self.generation.identities.iter().flatten().next().unwrap_or(&last.payload.desired);
-        let old = found.unwrap_or_else(|| vec![recorded.clone(); inventory.members.len()]);
+        let old = found.unwrap_or_else(|| vec![recorded.clone(); inventory.replicas.len()]);
         let live = self.live(&inventory, answer, exists)?.unwrap_or_else(|| old.clone());
         let tables = old
             .into_iter()
             .zip(live)
-            .map(|(old, live)| MemberTables { predecessor: Some(old), desired: live });
-        let tables: Vec<MemberTables> = tables.collect();
+            .map(|(old, live)| ReplicaTables { predecessor: Some(old), desired: live });
+        let tables: Vec<ReplicaTables> = tables.collect();
 
         let to = if exists { self.to.clone() } else { Destination::Dropped };
         let mut extension = Extension { database, ..last.inheritance(&inventory) };
@@ -101,25 +101,25 @@ impl PlannedMove {
         Ok(record)
     }
 
-    /// The generation's identity on each member, as it is printed now. None if no member has it.
+    /// The generation's identity on each replica, as it is printed now. None if no replica has it.
     fn found(
         &self,
         inventory: &Inventory,
-        answer: &MembersAnswer,
+        answer: &ReplicasAnswer,
     ) -> Result<Option<Vec<GenerationIdentity>>, Finding> {
         let kept = &self.generation;
         let recorded = if self.leftover { inventory } else { &self.over.record.payload.inventory };
         let (mut found, mut foreign) = (Vec::new(), None);
-        for member in &inventory.members {
-            let name = inventory.name_of(member);
+        for replica in &inventory.replicas {
+            let name = inventory.name_of(replica);
             let silent = || {
                 let message = format!("{name} returned no information about table {}", kept.name);
                 Rule::B2.waits(ErrorCode::EndpointUnavailable, message)
             };
-            let holds = holding(kept, recorded, &member.server_uuid, answer).ok_or_else(silent)?;
+            let holds = holding(kept, recorded, &replica.server_uuid, answer).ok_or_else(silent)?;
             found.push(if let Holding::Generation(identity) = holds { Some(identity) } else { None });
             if let Destination::Candidate(new) = &self.to
-                && fact(answer, member, new) != Some(&TableFact::Absent)
+                && fact(answer, replica, new) != Some(&TableFact::Absent)
             {
                 let message = format!(
                     "candidate: {new} exists on {name}; a rollback needs a name that no table has, so choose another"
@@ -133,32 +133,32 @@ impl PlannedMove {
             }
         }
         let Some(any) = found.iter().flatten().next().copied() else { return Ok(None) };
-        if let Some(member) = foreign {
+        if let Some(replica) = foreign {
             let message =
-                format!("{} on {member} is not the table that was retained; rename it there", kept.name);
+                format!("{} on {replica} is not the table that was retained; rename it there", kept.name);
             return Err(Rule::R5.blocks(ErrorCode::UnsafeCleanupIdentity, message));
         }
-        // A member without the table is bound to another member's identity, and counts as cleaned.
+        // A replica without the table is bound to another replica's identity, and counts as cleaned.
         Ok(Some(found.into_iter().map(|identity| identity.unwrap_or(any).clone()).collect()))
     }
 
-    /// The target on each member. Only a move that drops nothing can do without one (G-2).
+    /// The target on each replica. Only a move that drops nothing can do without one (G-2).
     fn live(
         &self,
         inventory: &Inventory,
-        answer: &MembersAnswer,
+        answer: &ReplicasAnswer,
         exists: bool,
     ) -> Result<Option<Vec<GenerationIdentity>>, Finding> {
         let (target, kept) = (&self.over.record.payload.names.target, &self.generation);
         let drops = exists && self.to == Destination::Dropped;
-        let peers = |of: &Member| {
+        let peers = |of: &Replica| {
             let shard = of.shard;
-            let members = inventory.members.iter().filter(move |member| member.shard == shard);
-            members.filter_map(|member| fact(answer, member, target)?.identity())
+            let replicas = inventory.replicas.iter().filter(move |replica| replica.shard == shard);
+            replicas.filter_map(|replica| fact(answer, replica, target)?.identity())
         };
         let mut live = Vec::new();
-        for member in &inventory.members {
-            let identity = fact(answer, member, target).and_then(TableFact::identity);
+        for replica in &inventory.replicas {
+            let identity = fact(answer, replica, target).and_then(TableFact::identity);
             let why = match identity {
                 None => "is missing or is not a MergeTree table",
                 Some(table) if kept.identities.iter().flatten().any(|old| old.same_table(table)) => {
@@ -166,7 +166,7 @@ impl PlannedMove {
                 }
                 Some(table) if is_below(table, kept) => "has a replication path below that table's",
                 // X-3 is about to replace it.
-                Some(table) if peers(member).any(|it| it.is_replicated() && !it.replicates_with(table)) => {
+                Some(table) if peers(replica).any(|it| it.is_replicated() && !it.replicates_with(table)) => {
                     "is not the table that the other replicas have"
                 }
                 Some(table) => {
@@ -180,7 +180,7 @@ impl PlannedMove {
             let message = format!(
                 "{} is kept, because on {} the target {target} {why}",
                 kept.name,
-                inventory.name_of(member)
+                inventory.name_of(replica)
             );
             return Err(Rule::R5.blocks(ErrorCode::UnsafeCleanupIdentity, message));
         }
@@ -188,6 +188,6 @@ impl PlannedMove {
     }
 }
 
-fn fact<'a>(answer: &'a MembersAnswer, member: &Member, name: &str) -> Option<&'a TableFact> {
-    answer.members.iter().find(|its| its.server_uuid == member.server_uuid)?.tables.get(name)
+fn fact<'a>(answer: &'a ReplicasAnswer, replica: &Replica, name: &str) -> Option<&'a TableFact> {
+    answer.replicas.iter().find(|its| its.server_uuid == replica.server_uuid)?.tables.get(name)
 }

@@ -12,10 +12,10 @@ use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
 use crate::observation::backlog::Backlog;
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
-use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
 use crate::observation::queue::QueueRow;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use crate::observation::replication_queue::QueueError;
 use crate::placement::{CopiesAnswer, CopiesAsk};
 use crate::record::{Owner, VersionedRow};
@@ -38,7 +38,7 @@ pub struct Beside {
 /// The tables, and what was read beside them.
 #[derive(Debug, Default)]
 pub struct FirstReads {
-    pub members: MembersAnswer,
+    pub replicas: ReplicasAnswer,
     pub activity: Option<ActivityAnswer>,
     pub creations: Option<Creations>,
     pub preflight: Option<PreflightAnswer>,
@@ -47,7 +47,6 @@ pub struct FirstReads {
 /// One statement to send, once.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Order {
-    /// What.
     pub statement: Statement,
 }
 
@@ -66,7 +65,7 @@ pub enum SendOutcome {
 
 /// C: the KeeperMap table.
 pub trait ControlTable {
-    /// The row at every member, each at its own endpoint.
+    /// The row at every replica, each at its own endpoint.
     fn read_all(&self, key: &str) -> impl Future<Output = AuthorityRead> + Send;
     /// The row at exactly this server, whose UUID is in the answer.
     fn read_exact(
@@ -79,37 +78,37 @@ pub trait ControlTable {
     -> impl Future<Output = MutationAnswer> + Send;
 }
 
-/// B, F: facts about members.
+/// B, F: facts about replicas.
 pub trait Catalog {
     /// Reads; several queries, no snapshot.
-    fn members(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send;
-    /// F, N-4: [`Self::members`] without the database's engine and the mutations, on which no replica's state depends.
-    fn states(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send;
-    /// [`Self::members`] with further reads, in fewer requests.
-    fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send;
-    /// What an admitted operation would run into later (B-4, B-7, B-9), each member at its own endpoint.
+    fn replicas(&self, ask: &ReplicasAsk) -> impl Future<Output = ReplicasAnswer> + Send;
+    /// F, N-4: [`Self::replicas`] without the database's engine and the mutations, on which no replica's state depends.
+    fn states(&self, ask: &ReplicasAsk) -> impl Future<Output = ReplicasAnswer> + Send;
+    /// [`Self::replicas`] with further reads, in fewer requests.
+    fn first_reads(&self, ask: &ReplicasAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send;
+    /// What an admitted operation would run into later (B-4, B-7, B-9), each replica at its own endpoint.
     fn preflight(&self, ask: &PreflightAsk) -> impl Future<Output = PreflightAnswer> + Send;
-    /// N-2, N-3: the writes in flight, each member at its own endpoint.
+    /// N-2, N-3: the writes in flight, each replica at its own endpoint.
     fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send;
-    /// P-5: where the candidate's rows belong, on each member.
+    /// P-5: where the candidate's rows belong, on each replica.
     fn layouts(&self, ask: &LayoutAsk) -> impl Future<Output = LayoutAnswer> + Send;
     /// P-5: runs each scan on its server.
     fn misplaced_rows(&self, scans: &[Scan]) -> impl Future<Output = ScanAnswer> + Send;
     /// P-6: a `Replicated` database and its log.
     fn database(&self, ask: &DatabaseAsk) -> impl Future<Output = DatabaseAnswer> + Send;
-    /// the content version of a table, each member at its own endpoint.
+    /// the content version of a table, each replica at its own endpoint.
     fn contents(&self, ask: &ContentAsk) -> impl Future<Output = ContentAnswer> + Send;
-    /// V-1: a table's copies and their parts, each member at its own endpoint.
+    /// V-1: a table's copies and their parts, each replica at its own endpoint.
     fn copies(&self, ask: &CopiesAsk) -> impl Future<Output = CopiesAnswer> + Send;
-    /// T: the partitions of the tables, each member at its own endpoint.
+    /// T: the partitions of the tables, each replica at its own endpoint.
     fn partitions(&self, ask: &PartitionAsk) -> impl Future<Output = PartitionAnswer> + Send;
     /// G-3: the sizes and drop limits of what a target may retain.
     fn retained_sizes(&self, database: &str, target: &str) -> impl Future<Output = RetainedSizes> + Send;
-    /// when these tables were created, each member at its own endpoint.
+    /// when these tables were created, each replica at its own endpoint.
     fn creations(&self, database: &str, tables: &[&str]) -> impl Future<Output = Creations> + Send;
     /// Why the table's replication queue keeps failing, on the replicas that answer. It explains a wait, and decides nothing.
     fn queue_errors(&self, table: &TableName) -> impl Future<Output = Vec<QueueError>> + Send;
-    /// Y: the tables of a rebuild, each member at its own endpoint.
+    /// Y: the tables of a rebuild, each replica at its own endpoint.
     fn snapshot(&self, ask: &SnapshotRequest) -> impl Future<Output = TableSnapshot> + Send;
 
     /// Syncs each replica, side by side, and answers in the same order. Only `Done` proves anything.
@@ -152,9 +151,9 @@ pub trait Owners {
     fn owner_gone(&self, owner: &Owner) -> impl Future<Output = Option<bool>> + Send;
 }
 
-/// J-3: what members run right now.
+/// J-3: what replicas run right now.
 pub trait Processes {
-    /// Whether any member runs a query with one of these ids; none = not every member could say.
+    /// Whether any replica runs a query with one of these ids; none = not every replica could say.
     fn running(&self, query_ids: &[String]) -> impl Future<Output = Option<bool>> + Send;
 }
 

@@ -8,7 +8,7 @@ use super::intent::Intent;
 use super::moves::PlannedMove;
 use super::ports::{Catalog, ControlTable, Environment};
 use super::record_read::read_record;
-use super::verdict::{SlotName, agreed_row};
+use super::verdict::{RecordName, agreed_row};
 use crate::admission::inventory;
 use crate::admission::leftover::{Leftover, Mention, kept};
 use crate::admission::preflight::{Subject, leftover as preflight};
@@ -16,9 +16,9 @@ use crate::authority::control_table::{behind_the_fence, bound_to};
 use crate::authority::{Now, Write};
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::generation::GenerationIdentity;
-use crate::observation::inventory::{Inventory, Member};
-use crate::observation::members::{MembersAsk, Scope};
-use crate::record::{Destination, Owner, Retained, Slot};
+use crate::observation::inventory::{Inventory, Replica};
+use crate::observation::replicas::{ReplicasAsk, Scope};
+use crate::record::{Destination, Owner, Retained, StoredRecord};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -33,7 +33,7 @@ use crate::verdict::follow::{Followed, MEMBERSHIP_KEY};
 pub struct Pruner<'a, C, K, E> {
     /// KeeperMap.
     pub control: &'a C,
-    /// Facts about members.
+    /// Facts about replicas.
     pub catalog: &'a K,
     /// Time and randomness.
     pub environment: &'a E,
@@ -52,7 +52,7 @@ pub struct Pruner<'a, C, K, E> {
 /// A table that may be dropped, for as long as the record has the version that was judged.
 #[derive(Debug)]
 pub struct Prunable {
-    over: Option<Slot>,
+    over: Option<StoredRecord>,
     write: Write,
     server: ServerUuid,
 }
@@ -85,18 +85,18 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         let intent = self.intent(names, &names.target);
         let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0)?;
         read.missing.map_or(Ok(()), Err)?;
-        let over = read.slot;
-        if let Some(held) = over.as_ref().filter(|slot| !slot.record.phase.is_final()) {
+        let over = read.stored;
+        if let Some(held) = over.as_ref().filter(|stored| !stored.record.phase.is_final()) {
             return Err(held_by(held));
         }
-        if over.as_ref().is_some_and(|slot| slot.record.generations().len() > RETAINED_MAX) {
+        if over.as_ref().is_some_and(|stored| stored.record.generations().len() > RETAINED_MAX) {
             return Err(Rule::R5.waits(ErrorCode::AuthorityConflict, "a retained table must expire first"));
         }
-        behind_the_fence(&read.facades)?;
+        behind_the_fence(&read.control_tables)?;
 
-        let mut answer = self.catalog.members(&ask(names)).await;
+        let mut answer = self.catalog.replicas(&ask(names)).await;
         let cluster = inventory(&names.cluster, self.declared_internal_replication, &answer)?;
-        bound_to(&cluster, &read.facades)?;
+        bound_to(&cluster, &read.control_tables)?;
         let database = if is_replicated(&answer) {
             let read = self.catalog.database(&DatabaseAsk::new(&names.database, LogEntries::NONE)).await;
             let admitted = read.admit(&format!("database: {}", names.database), &cluster);
@@ -107,15 +107,15 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         let identities = table.identities(&cluster, &answer)?;
         match (&over, followed) {
             (None, None) => {}
-            (Some(slot), None) => table.check_unrecorded(&identities, slot, &self.owner.kube_uid)?,
+            (Some(stored), None) => table.check_unrecorded(&identities, stored, &self.owner.kube_uid)?,
             (None, Some(_)) => return Err(kept("its target has no Keeper record")),
-            (Some(slot), Some(followed)) => {
+            (Some(stored), Some(followed)) => {
                 let is_new =
-                    |it: &Member| followed.joined_ms(&it.server_uuid, self.environment.now()).is_some();
+                    |it: &Replica| followed.joined_ms(&it.server_uuid, self.environment.now()).is_some();
                 table.check_brought_along(
                     &identities,
-                    &Vec::from_iter(cluster.members.iter().map(is_new)),
-                    slot,
+                    &Vec::from_iter(cluster.replicas.iter().map(is_new)),
+                    stored,
                 )?;
             }
         }
@@ -129,7 +129,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         preflight::check(names, &subject, &facts)?;
         table.check_idle(&cluster, &self.catalog.activity().await)?;
 
-        if let Some(placement) = over.as_ref().and_then(|slot| slot.record.extension.placement.as_ref()) {
+        if let Some(placement) = over.as_ref().and_then(|stored| stored.record.extension.placement.as_ref()) {
             placement.others_in(&cluster).lend_target(&names.target, &mut answer);
         }
         let (now, random) = (self.environment.now(), self.environment.random());
@@ -160,11 +160,11 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         let (names, operation) = (&prunable.write.record.payload.names, prunable.operation());
         let intent = self.intent(names, &names.target);
         let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0);
-        let Slot { record, version } = read.ok()?.slot?;
+        let StoredRecord { record, version } = read.ok()?.stored?;
         if record.operation == operation {
             return record.phase.is_final().then_some(true);
         }
-        let is_newer = Some(version) > prunable.over.as_ref().map(|slot| slot.version);
+        let is_newer = Some(version) > prunable.over.as_ref().map(|stored| stored.version);
         is_newer.then(|| record.payload.recent.iter().any(|recent| recent.operation == operation))
     }
 
@@ -175,7 +175,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         }
         let intent = self.intent(names, &names.candidate);
         let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0)?;
-        if read.slot.is_some() {
+        if read.stored.is_some() {
             Err(kept("it is a target itself"))
         } else {
             read.missing.map_or(Ok(()), Err)
@@ -183,19 +183,19 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
     }
 
     fn intent(&self, names: &Names, target: &str) -> Intent {
-        let slot = SlotName {
+        let stored = RecordName {
             root: self.root,
             cluster: names.cluster.clone(),
             database: names.database.clone(),
             target: target.to_owned(),
             declared_internal_replication: self.declared_internal_replication,
         };
-        slot.intent(self.owner.clone(), self.deadlines)
+        stored.intent(self.owner.clone(), self.deadlines)
     }
 }
 
-fn ask(names: &Names) -> MembersAsk {
-    MembersAsk {
+fn ask(names: &Names) -> ReplicasAsk {
+    ReplicasAsk {
         scope: Scope::Each,
         cluster: names.cluster.clone(),
         database: names.database.clone(),
@@ -211,10 +211,10 @@ fn without_history(
     inventory: &Inventory,
     table: &GenerationIdentity,
     random: &Random,
-) -> Slot {
+) -> StoredRecord {
     let intent = intent.for_move(intent.operation, intent.names.retired(random));
     let never = Now { boot_ms: 0, wall_ms: 0 };
     let mut record = intent.first_record(None, inventory.clone(), table.clone(), never, random);
     record.phase = Phase::Completed;
-    Slot { record, version: 0 }
+    StoredRecord { record, version: 0 }
 }

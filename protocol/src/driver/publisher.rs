@@ -6,7 +6,7 @@ use crate::driver::intent::Intent;
 use crate::driver::placement;
 use crate::driver::ports::{Beside, Catalog, ControlTable, Ddl, Environment, FirstReads, Owners};
 use crate::driver::{Driver, ObjectState, PortAnswer, PortCall, Report, Tick};
-use crate::observation::members::MembersAsk;
+use crate::observation::replicas::ReplicasAsk;
 use crate::sql::parse::TableName;
 use crate::types::identity::Names;
 use crate::types::phase::Phase;
@@ -16,7 +16,7 @@ use crate::types::phase::Phase;
 pub struct Ports<'a, C, K, D, O, E> {
     /// KeeperMap.
     pub control: &'a C,
-    /// Facts about members.
+    /// Facts about replicas.
     pub catalog: &'a K,
     /// Distributed DDL.
     pub ddl: &'a D,
@@ -53,7 +53,6 @@ impl<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Environment> AllPorts fo
 /// What `reconcile` is asked to do.
 #[derive(Debug, Clone)]
 pub struct Request<'a> {
-    /// The object.
     pub object: &'a ObjectState,
     /// Its operation. [`Intent::changed`] is ignored: the [`Tracker`](super::Tracker) decides it.
     pub intent: Intent,
@@ -80,9 +79,9 @@ pub async fn drive(
         driver.pass.report.passed.iter().skip(known).copied().for_each(&written);
         answer = match call {
             PortCall::ReadRecord(key) => PortAnswer::Record(control.read_all(&key).await),
-            PortCall::Members { ask, beside } => members(catalog, &ask, &beside).await,
-            PortCall::States(ask) => PortAnswer::Members {
-                members: catalog.states(&ask).await,
+            PortCall::Replicas { ask, beside } => replicas(catalog, &ask, &beside).await,
+            PortCall::States(ask) => PortAnswer::Replicas {
+                replicas: catalog.states(&ask).await,
                 activity: None,
                 further: Vec::new(),
             },
@@ -119,10 +118,10 @@ pub async fn drive(
     }
 }
 
-async fn members(catalog: &impl Catalog, ask: &MembersAsk, beside: &Beside) -> PortAnswer {
-    let FirstReads { members, activity, creations, preflight } = catalog.first_reads(ask, beside).await;
+async fn replicas(catalog: &impl Catalog, ask: &ReplicasAsk, beside: &Beside) -> PortAnswer {
+    let FirstReads { replicas, activity, creations, preflight } = catalog.first_reads(ask, beside).await;
     let further = creations.map(Answer::Creations).into_iter().chain(preflight.map(Answer::Preflight));
-    PortAnswer::Members { members, activity, further: further.collect() }
+    PortAnswer::Replicas { replicas, activity, further: further.collect() }
 }
 
 /// If a replica of the candidate is behind because its queue keeps failing, the report says so first. No other pass pays for this read.

@@ -2,32 +2,36 @@
 
 use super::Memory;
 use crate::authority::Now;
-use crate::authority::control_table::{FacadeSeen, still_there, under_root};
+use crate::authority::control_table::{ControlTableSeen, still_there, under_root};
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
 use crate::observation::unread::read_failures;
-use crate::record::{Slot, VersionedRow};
+use crate::record::{StoredRecord, VersionedRow};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::limits::{RECENT_OPERATIONS_MAX, STALE_READ_MS_MAX};
 use crate::types::rule::Rule;
 
-/// The slot, as far as the members agree on it.
+/// The record, as far as the replicas agree on it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct SlotRead {
-    /// The decoded slot; none = no row.
-    pub(crate) slot: Option<Slot>,
+pub(crate) struct StoredRead {
+    /// The decoded record; none = no row.
+    pub(crate) stored: Option<StoredRecord>,
     /// A server that answered: the one to write to.
     pub(crate) server: ServerUuid,
-    /// A member that did not answer, if any.
+    /// A replica that did not answer, if any.
     pub(crate) missing: Option<Finding>,
-    /// The facade at every member that answered, each under the root of the intent (B-5).
-    pub(crate) facades: Vec<(ServerUuid, FacadeSeen)>,
+    /// The control table at every replica that answered, each under the root of the intent (B-5).
+    pub(crate) control_tables: Vec<(ServerUuid, ControlTableSeen)>,
 }
 
-/// Judges a read. `stale_ms` = for how long members have disagreed.
-pub(crate) fn read_record(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Result<SlotRead, Finding> {
+/// Judges a read. `stale_ms` = for how long replicas have disagreed.
+pub(crate) fn read_record(
+    intent: &Intent,
+    read: &AuthorityRead,
+    stale_ms: u64,
+) -> Result<StoredRead, Finding> {
     let missing = read_failures(&read.failures);
     still_there(intent.root, read)?;
     let Some((server, first)) = read.rows.first() else {
@@ -42,13 +46,13 @@ pub(crate) fn read_record(intent: &Intent, read: &AuthorityRead, stale_ms: u64) 
         return Err(lost("the control table's root differs from status.facadeRoot"));
     }
     under_root(intent.root, read)?;
-    // F-2 says every member: one that did not answer may hold the newer record.
+    // F-2 says every replica: one that did not answer may hold the newer record.
     if newest < shown
         && let Some(missing) = missing
     {
         return Err(missing);
     }
-    // A lost row must be seen on every member, and a lower version must last (B-6, F-2).
+    // A lost row must be seen on every replica, and a lower version must last (B-6, F-2).
     if shown.is_some() && newest.is_none() {
         return Err(lost("the Keeper record of this publication is gone"));
     }
@@ -66,20 +70,20 @@ pub(crate) fn read_record(intent: &Intent, read: &AuthorityRead, stale_ms: u64) 
             )
         }));
     }
-    let slot = first.as_ref().map(decode).transpose()?;
-    if let (Some(slot), Some(shown)) = (&slot, shown) {
-        listed(intent, slot, shown)?;
+    let stored = first.as_ref().map(decode).transpose()?;
+    if let (Some(stored), Some(shown)) = (&stored, shown) {
+        listed(intent, stored, shown)?;
     }
-    Ok(SlotRead { slot, server: server.clone(), missing, facades: read.facades.clone() })
+    Ok(StoredRead { stored, server: server.clone(), missing, control_tables: read.control_tables.clone() })
 }
 
-/// [`read_record`] for a reader that remembers since when the members disagree.
+/// [`read_record`] for a reader that remembers since when the replicas disagree.
 pub(crate) fn read_record_at(
     intent: &Intent,
     read: &AuthorityRead,
     memory: &mut Memory,
     now: Now,
-) -> Result<SlotRead, Finding> {
+) -> Result<StoredRead, Finding> {
     let since = memory.stale_since.take().unwrap_or(now.boot_ms);
     read_record(intent, read, now.boot_ms.saturating_sub(since)).inspect_err(|finding| {
         let lasts = finding.is_about(Rule::C13) || finding.code == ErrorCode::AuthorityLost;
@@ -90,15 +94,15 @@ pub(crate) fn read_record_at(
 /// Whether this read shows that the authority over the intent's operation is lost (F-2).
 pub(crate) fn lost_authority(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Result<bool, Finding> {
     match read_record(intent, read, stale_ms) {
-        // A member that did not answer may hold the newer record.
+        // A replica that did not answer may hold the newer record.
         Ok(found) => found.missing.map_or(Ok(false), Err),
         Err(finding) if finding.code == ErrorCode::AuthorityLost => Ok(true),
         Err(finding) => Err(finding),
     }
 }
 
-fn decode(row: &VersionedRow) -> Result<Slot, Finding> {
-    Slot::decode(row).map_err(|error| {
+fn decode(row: &VersionedRow) -> Result<StoredRecord, Finding> {
+    StoredRecord::decode(row).map_err(|error| {
         // A row is restored by its key, under its version.
         let (key, version) = (&row.row.target_key, row.version);
         let message = format!(
@@ -108,11 +112,11 @@ fn decode(row: &VersionedRow) -> Result<Slot, Finding> {
     })
 }
 
-/// An operation that took the slot is either there or listed, unless the list no longer reaches back (F-2).
-fn listed(intent: &Intent, slot: &Slot, shown: u64) -> Result<(), Finding> {
-    let recent = &slot.record.payload.recent;
+/// An operation that took the record is either there or listed, unless the list no longer reaches back (F-2).
+fn listed(intent: &Intent, stored: &StoredRecord, shown: u64) -> Result<(), Finding> {
+    let recent = &stored.record.payload.recent;
     let known =
-        slot.record.operation == intent.operation || recent.iter().any(|r| r.operation == intent.operation);
+        stored.record.operation == intent.operation || recent.iter().any(|r| r.operation == intent.operation);
     let reaches_back = recent.len() < RECENT_OPERATIONS_MAX
         || recent.first().is_some_and(|oldest| oldest.final_version <= shown);
     if known || !reaches_back {

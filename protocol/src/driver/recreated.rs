@@ -2,14 +2,14 @@
 
 use super::intent::Intent;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Ending, Recent, Record, Slot};
+use crate::record::{Ending, Recent, Record, StoredRecord};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Invocation, operation_id};
 
 /// The id under which this very request has ended in another Kubernetes cluster.
 ///
 /// Only an `invocationId` proves that. The same names and row count may stand for new data, whose table need not exist yet.
-pub(super) fn earlier_operation(intent: &Intent, slot: &Slot) -> Option<Digest> {
+pub(super) fn earlier_operation(intent: &Intent, stored: &StoredRecord) -> Option<Digest> {
     // An object that has taken the record stays with the id under which it did.
     let invocation =
         Invocation::Given(intent.terms.invocation.clone().filter(|_| intent.witnessed.is_none())?);
@@ -17,7 +17,7 @@ pub(super) fn earlier_operation(intent: &Intent, slot: &Slot) -> Option<Digest> 
     let is_same = |recent: &Recent| {
         recent.operation == operation_id(&recent.kube_uid, &owner.namespace, &invocation, *plan, *root, names)
     };
-    let history = slot.record.recent_with_self(slot.version);
+    let history = stored.record.recent_with_self(stored.version);
     let mut ended = history.iter().rev().filter(|recent| recent.ending != Ending::Released);
     ended.find(|recent| is_same(recent)).map(|recent| recent.operation)
 }
@@ -25,7 +25,6 @@ pub(super) fn earlier_operation(intent: &Intent, slot: &Slot) -> Option<Digest> 
 /// A completed operation that only the history of the record still has.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Listed {
-    /// Its entry.
     pub entry: Recent,
     /// No publication has completed after it.
     pub is_last: bool,
@@ -36,8 +35,8 @@ pub struct Listed {
 }
 
 impl Listed {
-    pub(super) fn of(slot: &Slot, operation: Digest) -> Option<Self> {
-        let Slot { record, version } = slot;
+    pub(super) fn of(stored: &StoredRecord, operation: Digest) -> Option<Self> {
+        let StoredRecord { record, version } = stored;
         let mut completed = record.recent_with_self(*version);
         completed.retain(|recent| recent.ending == Ending::Completed);
         let entry = completed.iter().rfind(|recent| recent.operation == operation)?.clone();

@@ -1,7 +1,7 @@
 //! Decides what the first record of a set means for another of its records, and which writes follow from that (S-2, S-5).
 
 use crate::authority::Now;
-use crate::record::{Commit, Ending, Membership, Record, SetEnding, Slot};
+use crate::record::{Commit, Ending, Membership, Record, SetEnding, StoredRecord};
 use crate::types::canonical::Digest;
 use crate::types::phase::Phase;
 
@@ -18,20 +18,20 @@ pub(crate) struct View {
 }
 
 impl View {
-    pub(crate) fn of(slot: &Slot) -> Self {
+    pub(crate) fn of(stored: &StoredRecord) -> Self {
         Self {
-            version: slot.version,
-            fence: slot.record.fence_digest(),
-            phase: slot.record.phase,
-            set: slot.record.extension.set.as_deref().cloned(),
-            ruled: slot.record.ruled(),
+            version: stored.version,
+            fence: stored.record.fence_digest(),
+            phase: stored.record.phase,
+            set: stored.record.extension.set.as_deref().cloned(),
+            ruled: stored.record.ruled(),
         }
     }
 }
 
 /// How an operation has ended for good, as far as this record tells.
-pub(super) fn ended(slot: &Slot, operation: Digest) -> Option<Ending> {
-    let history = slot.record.recent_with_self(slot.version);
+pub(super) fn ended(stored: &StoredRecord, operation: Digest) -> Option<Ending> {
+    let history = stored.record.recent_with_self(stored.version);
     let last = history.iter().rev().find(|recent| recent.operation == operation);
     last.map(|recent| recent.ending).filter(|ending| *ending != Ending::Released)
 }
@@ -47,13 +47,11 @@ pub(crate) enum Standing<'a> {
     Committed(&'a Commit),
 }
 
-/// `first` is a read of the set's first record, which may be `member` itself.
-pub(crate) fn standing<'a>(member: &View, first: Option<&'a View>) -> Standing<'a> {
-    let (Some(first), Some(membership)) = (first, &member.set) else { return Standing::Stale };
-    let (version, fence) = membership
-        .first
-        .as_ref()
-        .map_or((member.version, member.fence), |taken| (taken.version, taken.fence));
+/// `first` is a read of the set's first record, which may be `table` itself.
+pub(crate) fn standing<'a>(table: &View, first: Option<&'a View>) -> Standing<'a> {
+    let (Some(first), Some(membership)) = (first, &table.set) else { return Standing::Stale };
+    let (version, fence) =
+        membership.first.as_ref().map_or((table.version, table.fence), |taken| (taken.version, taken.fence));
     if first.version < version || (first.version == version && first.fence != fence) {
         return Standing::Stale;
     }
@@ -62,7 +60,7 @@ pub(crate) fn standing<'a>(member: &View, first: Option<&'a View>) -> Standing<'
         return Standing::Aborted;
     }
     match first.set.as_ref().and_then(|set| set.commit.as_ref()) {
-        Some(commit) if commit.slots.iter().any(|slot| slot.fence == member.fence) => {
+        Some(commit) if commit.records.iter().any(|stored| stored.fence == table.fence) => {
             Standing::Committed(commit)
         }
         None if !first.phase.is_final() => Standing::Undecided,
@@ -70,11 +68,13 @@ pub(crate) fn standing<'a>(member: &View, first: Option<&'a View>) -> Standing<'
     }
 }
 
-/// Whether the set's first record is older than the attempt that took `member`. Unless that read is stale, the control table was
+/// Whether the set's first record is older than the attempt that took `table`. Unless that read is stale, the control table was
 /// restored, and no decision can free the record (C-15).
-pub(crate) fn is_set_back(member: &View, first: Option<&View>) -> bool {
-    let taken =
-        member.set.as_ref().and_then(|set| set.first.as_ref().or_else(|| set.commit.as_ref()?.slots.first()));
+pub(crate) fn is_set_back(table: &View, first: Option<&View>) -> bool {
+    let taken = table
+        .set
+        .as_ref()
+        .and_then(|set| set.first.as_ref().or_else(|| set.commit.as_ref()?.records.first()));
     taken.is_some_and(|taken| first.is_none_or(|first| first.version < taken.version))
 }
 
@@ -88,9 +88,9 @@ pub(crate) enum Clearing {
 }
 
 /// None = wait. `stood_still`: the attempt has been watched for long enough.
-pub(crate) fn clearing(member: &View, first: Option<&View>, stood_still: bool) -> Option<Clearing> {
-    match standing(member, first) {
-        Standing::Aborted if member.phase == Phase::Prepared => Some(Clearing::Release),
+pub(crate) fn clearing(table: &View, first: Option<&View>, stood_still: bool) -> Option<Clearing> {
+    match standing(table, first) {
+        Standing::Aborted if table.phase == Phase::Prepared => Some(Clearing::Release),
         Standing::Undecided if stood_still => Some(Clearing::Abort),
         _ => None,
     }
@@ -128,9 +128,9 @@ impl Change {
     }
 
     /// The next version of the record.
-    pub(crate) fn apply(&self, slot: &Slot, now: Now) -> Record {
-        let (phase, set) = self.of(&View::of(slot));
-        let mut record = slot.record.clone();
+    pub(crate) fn apply(&self, stored: &StoredRecord, now: Now) -> Record {
+        let (phase, set) = self.of(&View::of(stored));
+        let mut record = stored.record.clone();
         record.phase = phase;
         record.extension.set = set.map(Box::new);
         record.payload.updated_ms = now.wall_ms;

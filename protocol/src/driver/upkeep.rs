@@ -7,9 +7,9 @@ use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners, Processes};
 use crate::driver::publisher::{Ports, drive};
 use crate::driver::set::{SetTracker, carry};
-use crate::driver::verdict::{self, SlotName, Waits};
+use crate::driver::verdict::{self, RecordName, Waits};
 use crate::driver::{Driver, End, Memory, Progress, Report, Requeue, Retries};
-use crate::record::{Owner, Slot};
+use crate::record::{Owner, StoredRecord};
 use crate::types::limits::Deadlines;
 
 /// A `NameCleared` verdict that waits for the same deadline looks more often than this, and so is not made stale.
@@ -21,7 +21,7 @@ const CLEAR_AGAIN_MS: u64 = 60_000;
 #[derive(Debug, Clone)]
 pub struct Request {
     /// The target.
-    pub slot: SlotName,
+    pub stored: RecordName,
     /// Whom the record names while a move holds it: the PublicationCluster.
     pub owner: Owner,
     /// Limits how long statements are waited for (M).
@@ -51,7 +51,7 @@ pub struct Outcome {
     /// Dead claims that the pass has cleared for a table with references from or to it (U-3, S-3).
     pub reference_resets: u32,
     /// The record, if the pass advanced a publication or cleared a fence. Its receipt is outdated then.
-    pub written: Option<Slot>,
+    pub written: Option<StoredRecord>,
     /// Whether a repair began or ended in this pass (Q).
     pub repair: Progress,
 }
@@ -70,9 +70,9 @@ where
     O: Owners,
     E: Environment,
 {
-    let Request { slot, owner, deadlines, retry, mut upkeep } = request;
-    upkeep.sizes = ports.catalog.retained_sizes(&slot.database, &slot.target).await;
-    let intent = Intent { changed: retry, ..slot.intent(owner, deadlines) };
+    let Request { stored, owner, deadlines, retry, mut upkeep } = request;
+    upkeep.sizes = ports.catalog.retained_sizes(&stored.database, &stored.target).await;
+    let intent = Intent { changed: retry, ..stored.intent(owner, deadlines) };
     let Remembered { memory, retries, set, waits } = std::mem::take(remembered);
     let mut driver = Driver::new(intent.clone(), memory).with_retries(retries).with_upkeep(upkeep);
     let mut report = drive(&mut driver, ports, &stopping, |_| {}).await;
@@ -92,9 +92,9 @@ where
             reference_resets,
         };
     }
-    let mut written = report.slot.clone().filter(|_| !report.passed.is_empty());
+    let mut written = report.stored.clone().filter(|_| !report.passed.is_empty());
     let mut writes = driver.pass.move_writes + report.passed.len();
-    if report.slot.as_ref().is_some_and(|slot| slot.record.phase.is_final()) {
+    if report.stored.as_ref().is_some_and(|stored| stored.record.phase.is_final()) {
         // The publication has ended, and may have left a table to expire or a name to clear.
         (report.end, report.findings, report.requeue) = (End::Succeeded, Vec::new(), Requeue::Now);
     }
@@ -107,7 +107,7 @@ where
         if due_ms <= now.boot_ms && !stopping() {
             let Ports { control, catalog, ddl, environment, .. } = *ports;
             let ports = verdict::Ports { control, catalog, ddl, processes: catalog, environment };
-            match verdict::clear_fence(&slot, deadlines, waits, &ports).await {
+            match verdict::clear_fence(&stored, deadlines, waits, &ports).await {
                 Ok(None) => {}
                 Ok(cleared) => (written, writes, again) = (cleared, writes + 1, Requeue::Now),
                 Err(_) => report.end = End::Halted,

@@ -2,9 +2,9 @@
 
 use super::state::Config;
 
-/// Two members, one worker, two faults of the kinds that a configuration names.
+/// Two replicas, one worker, two faults of the kinds that a configuration names.
 fn base(name: &'static str) -> Config {
-    Config { name, members: 2, workers: vec![0], faults: 2, ..Config::default() }
+    Config { name, replicas: 2, workers: vec![0], faults: 2, ..Config::default() }
 }
 
 /// The same with a person who follows `docs/operations/recovery.md`, in a world of snapshots.
@@ -31,9 +31,9 @@ pub(super) fn light() -> Vec<Config> {
             permit: true,
             ..base("n2_w1_absent_target")
         },
-        Config { members: 3, faults: 1, crash: true, coarse: true, ..base("n3_w1") },
+        Config { replicas: 3, faults: 1, crash: true, coarse: true, ..base("n3_w1") },
         Config {
-            members: 3,
+            replicas: 3,
             sharded: true,
             faults: 1,
             loss: true,
@@ -143,7 +143,7 @@ pub(super) fn heavy() -> Vec<Config> {
             coarse: true,
             ..verdict("n2_two_operations_verdict")
         },
-        Config { members: 3, faults: 1, refuse: true, loss: true, coarse: true, ..verdict("n3_w1_verdict") },
+        Config { replicas: 3, faults: 1, refuse: true, loss: true, coarse: true, ..verdict("n3_w1_verdict") },
         Config {
             sharded: true,
             faults: 1,
@@ -187,7 +187,7 @@ pub(super) fn heavy() -> Vec<Config> {
             ..database("n2_w1_database_log_verdict")
         },
         Config {
-            members: 3,
+            replicas: 3,
             sharded: true,
             absent_target: true,
             snapshot: true,
@@ -267,7 +267,7 @@ pub(super) fn soak() -> Vec<Config> {
             stale: true,
             ..two
         },
-        Config { members: 3, ..race("n3_w2_race", &[0, 0]) },
+        Config { replicas: 3, ..race("n3_w2_race", &[0, 0]) },
         Config {
             faults: 2,
             loss: true,
@@ -294,7 +294,7 @@ pub(super) fn soak() -> Vec<Config> {
         },
         Config { membership: true, refuse: true, coarse: true, ..verdict("n2_w1_verdict_rebound") },
         Config {
-            members: 3,
+            replicas: 3,
             faults: 1,
             membership: true,
             loss: true,

@@ -38,60 +38,60 @@ fn number(at: usize) -> u64 {
     2 * (at as u64 + 1)
 }
 
-pub(super) fn replica_steps(steps: &mut Steps<'_>, member: usize) {
+pub(super) fn replica_steps(steps: &mut Steps<'_>, replica: usize) {
     let (state, config) = (steps.state, steps.config);
-    if state.members[member].recovering {
-        return steps.fair(Label("has recovered: member", member, 0), |e, s| recover(e, s, member));
+    if state.replicas[replica].recovering {
+        return steps.fair(Label("has recovered: replica", replica, 0), |e, s| recover(e, s, replica));
     }
-    steps.fault(config.recovery, Label("begins to recover: member", member, 0), |e, s| {
-        set_recovering(e, s, member, true);
+    steps.fault(config.recovery, Label("begins to recover: replica", replica, 0), |e, s| {
+        set_recovering(e, s, replica, true);
         Ok(())
     });
-    let Some(at) = current(state, member) else { return };
+    let Some(at) = current(state, replica) else { return };
     let (stmt, initiates) = (state.queue[at].stmt, is_undecided(&state.queue[at]));
-    steps.fair(Label("runs its entry: member, entry", member, at), |e, s| {
-        match run(e, s, member, stmt)? {
-            0 => s.queue[at].hosts[member] = Exec::Finished(0),
+    steps.fair(Label("runs its entry: replica, entry", replica, at), |e, s| {
+        match run(e, s, replica, stmt)? {
+            0 => s.queue[at].hosts[replica] = Exec::Finished(0),
             _ if initiates => s.queue[at].hosts.fill(ABANDONED),
             code => return Err(format!("P-6: a committed entry failed with code {code}")),
         }
         Ok(())
     });
-    steps.fault(config.refuse && initiates, Label("does not commit: member, entry", member, at), |_, s| {
+    steps.fault(config.refuse && initiates, Label("does not commit: replica, entry", replica, at), |_, s| {
         s.queue[at].hosts.fill(ABANDONED);
         Ok(())
     });
     // An initiator commits only what it can run.
-    let succeeds = run(steps.engine, &mut state.clone(), member, stmt) == Ok(0);
+    let succeeds = run(steps.engine, &mut state.clone(), replica, stmt) == Ok(0);
     steps.fault(
         config.recovery && succeeds,
-        Label("moves its pointer and dies: member, entry", member, at),
+        Label("moves its pointer and dies: replica, entry", replica, at),
         |_, s| {
-            s.queue[at].hosts[member] = Exec::Applied(0);
-            s.members[member].recovering = true;
+            s.queue[at].hosts[replica] = Exec::Applied(0);
+            s.replicas[replica].recovering = true;
             Ok(())
         },
     );
 }
 
-fn set_recovering(engine: &mut Engine, state: &mut State, member: usize, recovering: bool) {
+fn set_recovering(engine: &mut Engine, state: &mut State, replica: usize, recovering: bool) {
     let (from, to) = if recovering { (real::TARGET, ASIDE) } else { (ASIDE, real::TARGET) };
-    let mut tables = (*engine.tables.get(state.members[member].tables)).clone();
+    let mut tables = (*engine.tables.get(state.replicas[replica].tables)).clone();
     tables.iter_mut().filter(|(name, _)| name == from).for_each(|(name, _)| to.clone_into(name));
     tables.sort();
-    state.members[member].tables = engine.tables.id(tables);
-    state.members[member].recovering = recovering;
+    state.replicas[replica].tables = engine.tables.id(tables);
+    state.replicas[replica].recovering = recovering;
 }
 
 /// The replica takes the tables that all committed entries have led to, whether or not the log still has them.
-fn recover(engine: &mut Engine, state: &mut State, member: usize) -> Done {
-    set_recovering(engine, state, member, false);
+fn recover(engine: &mut Engine, state: &mut State, replica: usize) -> Done {
+    set_recovering(engine, state, replica, false);
     for at in 0..state.queue.len() {
         let entry = &state.queue[at];
-        if is_committed(entry) && entry.hosts[member] != Exec::Finished(0) {
+        if is_committed(entry) && entry.hosts[replica] != Exec::Finished(0) {
             let stmt = entry.stmt;
-            run(engine, state, member, stmt)?;
-            state.queue[at].hosts[member] = Exec::Finished(0);
+            run(engine, state, replica, stmt)?;
+            state.queue[at].hosts[replica] = Exec::Finished(0);
         }
     }
     Ok(())
@@ -105,9 +105,9 @@ pub(super) fn trim(steps: &mut Steps<'_>) {
     let passed = queue[at].hosts.iter().any(|host| matches!(host, Exec::Finished(_)));
     steps.fault(steps.config.removal && passed, Label("the log is trimmed: entry", at, 0), |e, s| {
         s.queue[at].gone = true;
-        for member in 0..s.members.len() {
-            if s.queue[at].hosts[member] == Exec::Pending {
-                set_recovering(e, s, member, true);
+        for replica in 0..s.replicas.len() {
+            if s.queue[at].hosts[replica] == Exec::Pending {
+                set_recovering(e, s, replica, true);
             }
         }
         Ok(())
@@ -127,18 +127,18 @@ pub(super) fn read_steps(steps: &mut Steps<'_>, at: usize, call: u32) {
 pub(super) fn read(engine: &Engine, state: &State, entries: &LogEntries) -> DatabaseAnswer {
     let mut answer = DatabaseAnswer::unreadable();
     let mut log = DatabaseLog { keeper_path: PATH.into(), ..DatabaseLog::default() };
-    for (at, member) in state.members.iter().enumerate() {
+    for (at, replica) in state.replicas.iter().enumerate() {
         let Some(server) = real::server(at) else { continue };
         let (name, uuid) = (format!("1|r{at}"), format!("uuid-{at}"));
         log.replicas.push(DatabaseReplica {
             name: name.clone(),
             host_id: format!("{}:{uuid}", real::label(at)),
             pointer: pointer(state, at),
-            active: (!member.recovering).then(|| server.to_string()),
+            active: (!replica.recovering).then(|| server.to_string()),
         });
-        if member.up {
+        if replica.up {
             let location = Location { keeper_path: PATH.into(), replica: name, uuid };
-            answer.members.push((server, LocalDatabase::Replicated(location)));
+            answer.replicas.push((server, LocalDatabase::Replicated(location)));
         } else {
             answer.failures.push((real::label(at), ReadFailure::Unavailable));
         }
@@ -154,16 +154,15 @@ pub(super) fn read(engine: &Engine, state: &State, entries: &LogEntries) -> Data
 /// What a verdict reads.
 pub(super) fn rows(engine: &Engine, state: &State, tokens: &[CorrelationToken]) -> Vec<QueueRow> {
     let answer = read(engine, state, &LogEntries::WithTokens(tokens.to_vec()));
-    let inventory = real::inventory(engine.shape(state.members.len()));
+    let inventory = real::inventory(engine.shape(state.replicas.len()));
     inventory.and_then(|inventory| answer.rows(&inventory).ok()).unwrap_or_default()
 }
 
-fn pointer(state: &State, member: usize) -> u64 {
-    let reached = state
-        .queue
-        .iter()
-        .enumerate()
-        .filter(|(_, entry)| entry.hosts[member] != Exec::Pending && (entry.gone || is_committed(entry)));
+fn pointer(state: &State, replica: usize) -> u64 {
+    let reached =
+        state.queue.iter().enumerate().filter(|(_, entry)| {
+            entry.hosts[replica] != Exec::Pending && (entry.gone || is_committed(entry))
+        });
     reached.map(|(at, entry)| number(at) + u64::from(entry.gone)).max().unwrap_or(1)
 }
 

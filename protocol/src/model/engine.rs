@@ -13,7 +13,7 @@ use crate::driver::intent::Intent;
 use crate::driver::ports::SendOutcome;
 use crate::driver::{Driver, End, Memory, PortCall, Retries};
 use crate::observation::database::DatabaseAsk;
-use crate::observation::members::MembersAsk;
+use crate::observation::replicas::ReplicasAsk;
 use crate::record::{Record, VersionedRow};
 use crate::sql::parse::Statement;
 use crate::strategy::exchange::classify::Classification;
@@ -26,8 +26,8 @@ use std::rc::Rc;
 /// the call came from, when it is needed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum CallData {
-    ReadSlot,
-    Members(MembersAsk),
+    ReadRecord,
+    Replicas(ReplicasAsk),
     Preflight(PreflightAsk),
     Scan(Vec<CorrelationToken>),
     Backlog,
@@ -84,7 +84,7 @@ pub(crate) struct Engine {
     pub(crate) calls: Interner<CallData>,
     pub(crate) rows: Interner<VersionedRow>,
     pub(crate) stmts: Interner<Stmt>,
-    /// Tables of a member: name to generation.
+    /// Tables of a replica: name to generation.
     pub(crate) tables: Interner<Vec<(String, u8)>>,
     records: HashMap<u32, Rc<Record>>,
     steps: HashMap<(u32, InputKey, Tick), (u32, u32)>,
@@ -116,8 +116,8 @@ impl Engine {
         }
     }
 
-    pub(crate) fn shape(&self, members: usize) -> real::Shape {
-        real::Shape { members, sharded: self.sharded, copied: self.follows }
+    pub(crate) fn shape(&self, replicas: usize) -> real::Shape {
+        real::Shape { replicas, sharded: self.sharded, copied: self.follows }
     }
 
     /// A new pass and its first call.
@@ -173,7 +173,7 @@ impl Engine {
         key: &InputKey,
         call: &PortCall,
     ) -> Result<(), String> {
-        let InputKey::Slot(rows, _) = key else { return Ok(()) };
+        let InputKey::StoredRecord(rows, _) = key else { return Ok(()) };
         let epoch = rows.iter().flatten().flatten().next().map(|row| self.rows.get(*row).row.dispatch_epoch);
         let decision = match call {
             PortCall::Mutate(_, Mutation::Update { row, .. }) if Some(row.dispatch_epoch) == epoch => "Store",
@@ -234,8 +234,8 @@ impl Engine {
 
     fn data(&mut self, call: PortCall, origin: Origin) -> Result<CallData, String> {
         Ok(match call {
-            PortCall::ReadRecord(_) => CallData::ReadSlot,
-            PortCall::Members { ask, .. } | PortCall::States(ask) => CallData::Members(ask),
+            PortCall::ReadRecord(_) => CallData::ReadRecord,
+            PortCall::Replicas { ask, .. } | PortCall::States(ask) => CallData::Replicas(ask),
             PortCall::Examine(Read::Preflight(ask)) => CallData::Preflight(ask),
             PortCall::Database(ask) => CallData::Database(ask),
             PortCall::SendLocal(permits) => self.repair.call(&permits)?,
@@ -303,7 +303,7 @@ impl Engine {
         Ok(record)
     }
 
-    /// Whether a row says that nothing is under way in its slot.
+    /// Whether a row says that nothing is under way in its record.
     pub(crate) fn is_final(&mut self, row: u32) -> bool {
         self.record(row).is_ok_and(|record| record.phase.is_final())
     }

@@ -37,7 +37,7 @@ struct Explorer<'a> {
     parents: Vec<u32>,
     goals: Vec<bool>,
     successes: Vec<bool>,
-    /// No operation holds the slot.
+    /// No operation holds the record.
     free: Vec<bool>,
     /// Steps that need no fault and no person, backwards.
     fair: Vec<(u32, u32)>,

@@ -5,7 +5,7 @@ use super::real;
 use super::state::State;
 use crate::admission::preflight::FailedRead;
 use crate::admission::preflight::rights::Right;
-use crate::authority::control_table::FacadeSeen;
+use crate::authority::control_table::ControlTableSeen;
 use crate::authority::read::AuthorityRead;
 use crate::authority::refusal::ErrorResponse;
 use crate::authority::{MutationAnswer, MutationOutcome};
@@ -13,8 +13,8 @@ use crate::driver::examination::Answer;
 use crate::driver::{self, PortAnswer};
 use crate::observation::database::{DatabaseAnswer, REPLICATED};
 use crate::observation::failure::ReadFailure;
-use crate::observation::members::{MembersAnswer, MembersAsk, Scope};
 use crate::observation::queue::{ExceptionText, QueueRow};
+use crate::observation::replicas::{ReplicasAnswer, ReplicasAsk, Scope};
 use crate::types::identity::CorrelationToken;
 
 /// What one host has done with an entry.
@@ -40,10 +40,10 @@ pub(crate) enum Sent {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum InputKey {
     Begin,
-    /// By member: does not answer, or its row; and how many members the facade is bound to.
-    Slot(Vec<Option<Option<u32>>>, u8),
-    /// The pending call, and by member: does not answer, or its tables.
-    Members(u32, Vec<Option<u32>>),
+    /// By replica: does not answer, or its row; and how many replicas the control table is bound to.
+    StoredRecord(Vec<Option<Option<u32>>>, u8),
+    /// The pending call, and by replica: does not answer, or its tables.
+    Replicas(u32, Vec<Option<u32>>),
     Preflight(u32, Vec<Option<u32>>),
     /// Statement and hosts of each entry.
     Scan(Option<Vec<(u32, u8, Vec<Exec>)>>),
@@ -83,14 +83,14 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<PortAnswer, St
         InputKey::Database(answer) => PortAnswer::Database((**answer).clone()),
         InputKey::SentLocal => PortAnswer::SentLocal(Vec::new()),
         InputKey::Begin => PortAnswer::Begin,
-        InputKey::Slot(rows, bound) => PortAnswer::Record(slot(engine, rows, *bound)?),
-        InputKey::Members(call, found) => match &*engine.calls.get(*call) {
-            CallData::Members(ask) => PortAnswer::Members {
-                members: members(engine, ask, found)?,
+        InputKey::StoredRecord(rows, bound) => PortAnswer::Record(stored(engine, rows, *bound)?),
+        InputKey::Replicas(call, found) => match &*engine.calls.get(*call) {
+            CallData::Replicas(ask) => PortAnswer::Replicas {
+                replicas: replicas(engine, ask, found)?,
                 activity: None,
                 further: Vec::new(),
             },
-            _ => return Err("members without a question".into()),
+            _ => return Err("replicas without a question".into()),
         },
         InputKey::Preflight(call, found) => match &*engine.calls.get(*call) {
             CallData::Preflight(ask) => {
@@ -98,7 +98,7 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<PortAnswer, St
                 let target = found.iter().flatten().all(has);
                 let mut answer = real::unobstructed(ask, engine.shape(found.len()), target);
                 for (at, _) in found.iter().enumerate().filter(|(_, f)| f.is_none()) {
-                    answer.members.retain(|its| Some(&its.server_uuid) != real::server(at).as_ref());
+                    answer.replicas.retain(|its| Some(&its.server_uuid) != real::server(at).as_ref());
                     answer.failures.push(FailedRead {
                         endpoint: real::label(at),
                         failure: ReadFailure::Unavailable,
@@ -133,14 +133,15 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<PortAnswer, St
     })
 }
 
-fn slot(engine: &Engine, rows: &[Option<Option<u32>>], bound: u8) -> Result<AuthorityRead, String> {
+fn stored(engine: &Engine, rows: &[Option<Option<u32>>], bound: u8) -> Result<AuthorityRead, String> {
     let mut read = AuthorityRead::default();
     let inventory = real::inventory(engine.shape(bound.into())).ok_or("no such server")?;
     for (at, row) in rows.iter().enumerate() {
         match row {
             Some(row) => {
                 let server = real::server(at).ok_or("no such server")?;
-                read.facades.push((server.clone(), FacadeSeen::of("p", real::root(), &inventory)));
+                read.control_tables
+                    .push((server.clone(), ControlTableSeen::of("p", real::root(), &inventory)));
                 read.rows.push((server, row.map(|id| (*engine.rows.get(id)).clone())));
             }
             None => read.failures.push((real::label(at), ReadFailure::Unavailable)),
@@ -149,12 +150,12 @@ fn slot(engine: &Engine, rows: &[Option<Option<u32>>], bound: u8) -> Result<Auth
     Ok(read)
 }
 
-pub(super) fn members(
+pub(super) fn replicas(
     engine: &Engine,
-    ask: &MembersAsk,
+    ask: &ReplicasAsk,
     found: &[Option<u32>],
-) -> Result<MembersAnswer, String> {
-    let (mut answer, shape) = (MembersAnswer::default(), engine.shape(found.len()));
+) -> Result<ReplicasAnswer, String> {
+    let (mut answer, shape) = (ReplicasAnswer::default(), engine.shape(found.len()));
     for (at, tables) in found.iter().enumerate() {
         let Some(tables) = tables else {
             answer.failures.push((real::label(at), ReadFailure::Unavailable));
@@ -163,18 +164,18 @@ pub(super) fn members(
         let tables = engine.tables.get(*tables);
         let at_name = |name: &String| tables.iter().find(|(n, _)| n == name).map(|(_, g)| *g);
         let there = |name: &Option<String>| name.as_ref().is_some_and(|n| at_name(n).is_some());
-        let mut member = real::answer(shape, at).ok_or("no such server")?;
-        member.tables =
+        let mut replica = real::answer(shape, at).ok_or("no such server")?;
+        replica.tables =
             ask.names.iter().map(|name| (name.clone(), real::fact(shape, at_name(name), at))).collect();
-        member.health = there(&ask.health_of).then(|| real::healthy(shape.peers(at).count()));
-        member.count = there(&ask.count_of).then_some(shape.rows());
+        replica.health = there(&ask.health_of).then(|| real::healthy(shape.peers(at).count()));
+        replica.count = there(&ask.count_of).then_some(shape.rows());
         if engine.replicated {
-            member.database_engine = Some(REPLICATED.into());
+            replica.database_engine = Some(REPLICATED.into());
         }
-        answer.members.push(member);
+        answer.replicas.push(replica);
     }
     if ask.scope == Scope::Cluster && !answer.failures.is_empty() {
-        answer.members.clear();
+        answer.replicas.clear();
     }
     Ok(answer)
 }

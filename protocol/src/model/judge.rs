@@ -40,15 +40,15 @@ pub(crate) fn apply(
     retention::judge_listing(engine, state, id)?;
     super::repair::judge_row(engine, state, id)?;
     super::absence::judge_row(engine, state, id)?;
-    state.slot.push(id);
-    if state.slot.len() > 2 {
-        state.slot.remove(0);
+    state.stored.push(id);
+    if state.stored.len() > 2 {
+        state.stored.remove(0);
     }
     Ok((MutationOutcome::Acknowledged, true))
 }
 
-fn table(engine: &Engine, state: &State, member: usize, name: &str) -> Option<u8> {
-    let tables = engine.tables.get(state.members[member].tables);
+fn table(engine: &Engine, state: &State, replica: usize, name: &str) -> Option<u8> {
+    let tables = engine.tables.get(state.replicas[replica].tables);
     // A recovering replica still has its target, although under another name.
     let is = |n: &str| n == name || (name == real::TARGET && n == super::database::ASIDE);
     tables.iter().find(|(n, _)| is(n)).map(|(_, g)| real::plain(*g))
@@ -61,19 +61,19 @@ fn operation(engine: &Engine, record: &Record) -> Judged<usize> {
     engine.intents.iter().position(|i| i.operation == record.operation).ok_or("a row of nobody".into())
 }
 
-/// Every member's target is this operation's generation now.
+/// Every replica's target is this operation's generation now.
 fn served(engine: &Engine, state: &State, op: usize) -> bool {
     let desired = state.operations[op].desired;
     let serves = |at| {
         let target = table(engine, state, at, real::TARGET);
         target == desired || super::membership::may_differ(engine, state, at, target)
     };
-    desired.is_some() && (0..state.members.len()).all(serves)
+    desired.is_some() && (0..state.replicas.len()).all(serves)
 }
 
 fn serves_anywhere(engine: &Engine, state: &State, op: usize) -> bool {
     let desired = state.operations[op].desired;
-    desired.is_some() && (0..state.members.len()).any(|at| table(engine, state, at, real::TARGET) == desired)
+    desired.is_some() && (0..state.replicas.len()).any(|at| table(engine, state, at, real::TARGET) == desired)
 }
 
 /// A row that Keeper is about to take.
@@ -91,7 +91,7 @@ fn judge_row(engine: &mut Engine, state: &mut State, row: u32) -> Judged<()> {
                 last.phase == Phase::Prepared && owner != op && state.operations[owner].counts_as_gone();
             let own = owner == op && last.phase == Phase::Released;
             if !(gone || own || (owner != op && last.phase.is_final())) {
-                return Err(format!("C-8: a slot in {} was taken over", last.phase));
+                return Err(format!("C-8: a record in {} was taken over", last.phase));
             }
         }
         state.operations[op].predecessor = next.payload.predecessor.as_ref().map(real::number);
@@ -99,7 +99,7 @@ fn judge_row(engine: &mut Engine, state: &mut State, row: u32) -> Judged<()> {
     } else {
         let last = last.ok_or("H: a first row that is not PREPARED")?;
         if last.operation != next.operation || last.fence != next.fence {
-            return Err("C-8: a stale holder advanced the slot".into());
+            return Err("C-8: a stale holder advanced the record".into());
         }
         let dispatches = next.epoch != last.epoch;
         let dispatching =
@@ -122,10 +122,10 @@ fn judge_row(engine: &mut Engine, state: &mut State, row: u32) -> Judged<()> {
     }
     let proved = state.residue || served(engine, state, op);
     if next.phase == Phase::Abandoned && !state.residue && serves_anywhere(engine, state, op) {
-        return Err("J-2: ABANDONED while a member serves the desired generation".into());
+        return Err("J-2: ABANDONED while a replica serves the desired generation".into());
     }
     if next.phase == Phase::Completed && !proved {
-        return Err("G-5: COMPLETED while a member does not serve the desired generation".into());
+        return Err("G-5: COMPLETED while a replica does not serve the desired generation".into());
     }
     Ok(())
 }
@@ -161,7 +161,7 @@ fn judge_cleanup(engine: &mut Engine, state: &State, op: usize, next: &Record) -
         return Err("G-1: cleanup without a stored receipt of the publication".into());
     }
     if !state.residue && !served(engine, state, op) {
-        return Err("G-1: cleanup while a member does not serve the desired generation".into());
+        return Err("G-1: cleanup while a replica does not serve the desired generation".into());
     }
     if last.action == Action::Drop {
         let accounted = next.retired_names().any(|(name, accounted)| name == last.from && accounted);
@@ -191,14 +191,14 @@ pub(crate) fn enqueue(engine: &mut Engine, state: &mut State, stmt: u32) -> Judg
             return Err("C-6: a permit was used twice".into());
         }
     }
-    state.queue.push(Entry { stmt, hosts: vec![Exec::Pending; state.members.len()], gone: false });
+    state.queue.push(Entry { stmt, hosts: vec![Exec::Pending; state.replicas.len()], gone: false });
     Ok(())
 }
 
-/// One member runs one statement; gives the server's code (0 done, 60 no such table, 57 exists).
-pub(crate) fn run(engine: &mut Engine, state: &mut State, member: usize, stmt: u32) -> Judged<u16> {
+/// One replica runs one statement; gives the server's code (0 done, 60 no such table, 57 exists).
+pub(crate) fn run(engine: &mut Engine, state: &mut State, replica: usize, stmt: u32) -> Judged<u16> {
     let stmt = engine.stmts.get(stmt);
-    let mut tables = (*engine.tables.get(state.members[member].tables)).clone();
+    let mut tables = (*engine.tables.get(state.replicas[replica].tables)).clone();
     let find = |tables: &[(String, u8)], name: &str| tables.iter().position(|(n, _)| n == name);
     let code = match &stmt.statement.ddl {
         Ddl::Exchange { target, candidate } => {
@@ -235,7 +235,7 @@ pub(crate) fn run(engine: &mut Engine, state: &mut State, member: usize, stmt: u
     };
     tables.sort();
     let tables = engine.tables.id(tables);
-    super::repair::changed(engine, state, member, tables)?;
+    super::repair::changed(engine, state, replica, tables)?;
     Ok(code)
 }
 
@@ -283,7 +283,7 @@ fn judge_drop(engine: &Engine, state: &State, stmt: &Stmt, dropped: u8) -> Judge
         return Err(format!("a DROP hit generation {dropped}"));
     }
     if !state.residue && !served(engine, state, op) {
-        return Err("a DROP ran while a member does not serve the desired generation".into());
+        return Err("a DROP ran while a replica does not serve the desired generation".into());
     }
     Ok(())
 }

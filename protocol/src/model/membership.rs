@@ -5,9 +5,9 @@ use super::engine::{CallData, Engine};
 use super::judge::apply;
 use super::next::{Label, Steps};
 use super::repair::Repairs;
-use super::state::{Config, Member, State};
+use super::state::{Config, Replica, State};
 use super::{person, real, worker};
-use crate::authority::control_table::{BINDING_KEY, FacadeBinding};
+use crate::authority::control_table::{BINDING_KEY, ControlTableBinding};
 use crate::authority::{Mutation, PendingCas};
 use crate::observation::inventory::Inventory;
 use crate::record::{Record, VersionedRow};
@@ -19,10 +19,10 @@ const OWN: u8 = 9;
 /// The target of a replica that was copied from an earlier generation. No operation may end with it.
 const OUTDATED: u8 = 10;
 
-/// With `sharded`, the first member to join a single server is a new shard.
+/// With `sharded`, the first replica to join a single server is a new shard.
 pub(super) fn light() -> Vec<Config> {
     let base = |name| Config { name, follows: true, workers: vec![0], faults: 1, ..Config::default() };
-    let quick = |name, members| Config { members, snapshot: true, coarse: true, ..base(name) };
+    let quick = |name, replicas| Config { replicas, snapshot: true, coarse: true, ..base(name) };
     vec![
         quick("n2_follow", 2),
         Config { sharded: true, ..quick("n1_follow_new_shard", 1) },
@@ -53,11 +53,11 @@ pub(super) fn must_reach(config: &Config) -> Vec<&'static str> {
     Vec::from_iter(config.follows.then_some("completed after following"))
 }
 
-/// Whether an operation may end although this member has this target.
-pub(super) fn may_differ(engine: &Engine, state: &State, member: usize, target: Option<u8>) -> bool {
+/// Whether an operation may end although this replica has this target.
+pub(super) fn may_differ(engine: &Engine, state: &State, replica: usize, target: Option<u8>) -> bool {
     let is_unbound = || {
         let record = state.row().and_then(|row| Record::decode(&engine.rows.get(row).row).ok());
-        record.is_some_and(|record| record.payload.inventory.members.len() <= member)
+        record.is_some_and(|record| record.payload.inventory.replicas.len() <= replica)
     };
     target == Some(OWN) || (target == Some(OUTDATED) && is_unbound())
 }
@@ -68,8 +68,8 @@ pub(super) fn steps(steps: &mut Steps<'_>) {
     }
     come_and_go(steps);
     let state = steps.state;
-    let inventory = |members: usize| real::inventory(steps.engine.shape(members));
-    let (Some(bound), Some(now)) = (inventory(state.bound.into()), inventory(state.members.len())) else {
+    let inventory = |replicas: usize| real::inventory(steps.engine.shape(replicas));
+    let (Some(bound), Some(now)) = (inventory(state.bound.into()), inventory(state.replicas.len())) else {
         return;
     };
     if let Some(call) = state.verdict {
@@ -80,9 +80,9 @@ pub(super) fn steps(steps: &mut Steps<'_>) {
     }
     if binds(&bound, &now) {
         steps.fair(
-            Label("the operator binds the control table: members", now.members.len(), 0),
+            Label("the operator binds the control table: replicas", now.replicas.len(), 0),
             |_, next| {
-                next.bound = now.members.len() as u8;
+                next.bound = now.replicas.len() as u8;
                 let lost = now.shards().len() < bound.shards().len();
                 if lost { Err("X-2: a shard was removed without a verdict".into()) } else { Ok(()) }
             },
@@ -92,21 +92,21 @@ pub(super) fn steps(steps: &mut Steps<'_>) {
 
 /// One change in a run: a server that left does not return with other tables under the same identity.
 fn come_and_go(steps: &mut Steps<'_>) {
-    let (members, config) = (steps.state.members.len(), steps.config);
+    let (replicas, config) = (steps.state.replicas.len(), steps.config);
     let has_begun = steps.state.row().is_some();
-    if members != config.members || !has_begun {
+    if replicas != config.replicas || !has_begun {
         return;
     }
-    steps.fault(members > 1, Label("is removed for good: member", members - 1, 0), |_, next| {
-        next.members.pop();
+    steps.fault(replicas > 1, Label("is removed for good: replica", replicas - 1, 0), |_, next| {
+        next.replicas.pop();
         Ok(())
     });
-    let alone = if config.sharded && members == 1 { OWN } else { OUTDATED };
+    let alone = if config.sharded && replicas == 1 { OWN } else { OUTDATED };
     let alone = steps.engine.tables.id(vec![(real::TARGET.to_owned(), alone)]);
-    let copies = steps.state.members.iter().map(|member| member.tables);
+    let copies = steps.state.replicas.iter().map(|replica| replica.tables);
     for (at, tables) in copies.chain((!config.repairs.automatic).then_some(alone)).enumerate() {
-        steps.fault(true, Label("joins: member, with the tables of", members, at), |_, next| {
-            next.members.push(Member { tables, up: true, recovering: false, unsynced: Vec::new() });
+        steps.fault(true, Label("joins: replica, with the tables of", replicas, at), |_, next| {
+            next.replicas.push(Replica { tables, up: true, recovering: false, unsynced: Vec::new() });
             Ok(())
         });
     }
@@ -114,7 +114,7 @@ fn come_and_go(steps: &mut Steps<'_>) {
 
 /// Whether the operator, which had followed `before`, binds the control table to `now`.
 fn binds(before: &Inventory, now: &Inventory) -> bool {
-    let binding = VersionedRow { row: FacadeBinding::of(before).encode(), version: 0 };
+    let binding = VersionedRow { row: ControlTableBinding::of(before).encode(), version: 0 };
     let mut noted = None;
     for inventory in [before, now, now] {
         let Ok(Some(Mutation::Insert(row) | Mutation::Update { row, .. })) =
@@ -143,9 +143,9 @@ fn follow_record(steps: &mut Steps<'_>, bound: &Inventory) {
         return;
     };
     let Ok(next) = rebound(&afresh, bound, real::now(false)) else { return };
-    let (_, mutation) = PendingCas::new(Some(&afresh.slot), next, None, server.clone(), real::now(false));
+    let (_, mutation) = PendingCas::new(Some(&afresh.stored), next, None, server.clone(), real::now(false));
     let call = steps.engine.calls.id(CallData::Mutate(server, mutation));
-    steps.fair(Label("the operator rebinds the record: members", bound.members.len(), 0), |_, next| {
+    steps.fair(Label("the operator rebinds the record: replicas", bound.replicas.len(), 0), |_, next| {
         next.verdict = Some(call);
         Ok(())
     });

@@ -6,14 +6,14 @@ use super::input::Exec;
 use super::judge::{apply, enqueue, run};
 use super::person;
 use super::real;
-use super::state::{Config, Held, Last, Member, Stage, State};
+use super::state::{Config, Held, Last, Replica, Stage, State};
 use super::worker;
 use crate::record::Record;
 use crate::sql::parse::Ddl;
 use crate::types::identity::Action;
 use std::fmt;
 
-/// What happened, for traces: what, and the numbers of worker, member or entry.
+/// What happened, for traces: what, and the numbers of worker, replica or entry.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Label(pub(crate) &'static str, pub(crate) usize, pub(crate) usize);
 
@@ -106,8 +106,8 @@ pub(crate) fn successors(engine: &mut Engine, config: &Config, state: &State) ->
     for at in 0..state.workers.len() {
         worker::steps(&mut steps, at);
     }
-    for member in 0..state.members.len() {
-        member_steps(&mut steps, member);
+    for replica in 0..state.replicas.len() {
+        steps_of_replica(&mut steps, replica);
     }
     upgrade_steps(&mut steps);
     person::membership_steps(&mut steps);
@@ -145,57 +145,57 @@ pub(crate) fn successors(engine: &mut Engine, config: &Config, state: &State) ->
     steps.all
 }
 
-/// The entry that a member works on: the first it has not marked, in the order of the queue.
-pub(super) fn current(state: &State, member: usize) -> Option<usize> {
-    // A member that joined later is no host of it.
+/// The entry that a replica works on: the first it has not marked, in the order of the queue.
+pub(super) fn current(state: &State, replica: usize) -> Option<usize> {
+    // A replica that joined later is no host of it.
     let open = |host: Option<&Exec>| host.is_some_and(|host| !matches!(host, Exec::Finished(_)));
-    state.queue.iter().position(|e| !e.gone && open(e.hosts.get(member)))
+    state.queue.iter().position(|e| !e.gone && open(e.hosts.get(replica)))
 }
 
-fn member_steps(steps: &mut Steps<'_>, member: usize) {
+fn steps_of_replica(steps: &mut Steps<'_>, replica: usize) {
     let (state, config) = (steps.state, steps.config);
-    if !state.members[member].up {
-        steps.fair(Label("comes back: member", member, 0), |_, next| {
-            next.members[member].up = true;
+    if !state.replicas[replica].up {
+        steps.fair(Label("comes back: replica", replica, 0), |_, next| {
+            next.replicas[replica].up = true;
             Ok(())
         });
         return;
     }
-    steps.fault(config.down, Label("stops: member", member, 0), |_, next| {
-        next.members[member].up = false;
+    steps.fault(config.down, Label("stops: replica", replica, 0), |_, next| {
+        next.replicas[replica].up = false;
         Ok(())
     });
     if config.replicated {
-        return database::replica_steps(steps, member);
+        return database::replica_steps(steps, replica);
     }
-    if let Some(at) = current(state, member) {
+    if let Some(at) = current(state, replica) {
         let entry = &state.queue[at];
         let stmt = entry.stmt;
-        match entry.hosts[member] {
+        match entry.hosts[replica] {
             Exec::Pending => {
-                steps.fair(Label("runs its entry: member, entry", member, at), |engine, next| {
-                    let code = run(engine, next, member, stmt)?;
+                steps.fair(Label("runs its entry: replica, entry", replica, at), |engine, next| {
+                    let code = run(engine, next, replica, stmt)?;
                     let exec = if config.coarse { Exec::Finished(code) } else { Exec::Applied(code) };
-                    next.queue[at].hosts[member] = exec;
+                    next.queue[at].hosts[replica] = exec;
                     Ok(())
                 });
                 steps.fault(
                     config.refuse,
-                    Label("refuses its entry: member, entry", member, at),
+                    Label("refuses its entry: replica, entry", replica, at),
                     |_, next| {
-                        next.queue[at].hosts[member] = Exec::Finished(if config.busy { 241 } else { 48 });
+                        next.queue[at].hosts[replica] = Exec::Finished(if config.busy { 241 } else { 48 });
                         Ok(())
                     },
                 );
             }
             Exec::Applied(code) => {
-                steps.fair(Label("marks its entry: member, entry", member, at), |_, next| {
-                    next.queue[at].hosts[member] = Exec::Finished(code);
+                steps.fair(Label("marks its entry: replica, entry", replica, at), |_, next| {
+                    next.queue[at].hosts[replica] = Exec::Finished(code);
                     Ok(())
                 });
-                let label = Label("dies before it marks, and will run again: member, entry", member, at);
+                let label = Label("dies before it marks, and will run again: replica, entry", replica, at);
                 steps.fault(config.twice, label, |_, next| {
-                    next.queue[at].hosts[member] = Exec::Pending;
+                    next.queue[at].hosts[replica] = Exec::Pending;
                     next.residue = true;
                     Ok(())
                 });
@@ -203,80 +203,84 @@ fn member_steps(steps: &mut Steps<'_>, member: usize) {
             Exec::Finished(_) => {}
         }
     }
-    undo(steps, member);
-    loader_drops(steps, member);
+    undo(steps, replica);
+    loader_drops(steps, replica);
 }
 
 /// The loader's DROP is behind the swap in the queue. Where the swap has failed, it takes the new table (G-6).
-fn loader_drops(steps: &mut Steps<'_>, member: usize) {
+fn loader_drops(steps: &mut Steps<'_>, replica: usize) {
     let swap = steps.state.queue.first();
-    if !steps.config.loader_drops || !swap.is_some_and(|it| matches!(it.hosts[member], Exec::Finished(_))) {
+    if !steps.config.loader_drops || !swap.is_some_and(|it| matches!(it.hosts[replica], Exec::Finished(_))) {
         return;
     }
-    steps.unfair(Label("the loader drops the candidate's name: member", member, 0), |engine, next| {
-        let mut tables = (*engine.tables.get(next.members[member].tables)).clone();
+    steps.unfair(Label("the loader drops the candidate's name: replica", replica, 0), |engine, next| {
+        let mut tables = (*engine.tables.get(next.replicas[replica].tables)).clone();
         tables.retain(|(name, _)| *name != real::candidate(0));
-        next.members[member].tables = engine.tables.id(tables);
+        next.replicas[replica].tables = engine.tables.id(tables);
         Ok(())
     });
 }
 
-/// K: power loss takes back the last effect that a member acknowledged. A drop is not taken back.
-fn undo(steps: &mut Steps<'_>, member: usize) {
+/// K: power loss takes back the last effect that a replica acknowledged. A drop is not taken back.
+fn undo(steps: &mut Steps<'_>, replica: usize) {
     let state = steps.state;
-    let done = |e: &&super::state::Entry| e.hosts.get(member) == Some(&Exec::Finished(0));
+    let done = |e: &&super::state::Entry| e.hosts.get(replica) == Some(&Exec::Finished(0));
     let Some(last) = state.queue.iter().rev().find(done) else { return };
     let stmt = last.stmt;
     let action = steps.engine.stmts.get(stmt).action;
     if action == Action::Drop {
         return;
     }
-    steps.fault(steps.config.undo, Label("loses what it acknowledged: member", member, 0), |engine, next| {
-        next.residue = true;
-        let mut tables = (*engine.tables.get(next.members[member].tables)).clone();
-        match &engine.stmts.get(stmt).statement.ddl {
-            Ddl::Exchange { target, candidate } => {
-                for (name, _) in &mut tables {
-                    if *name == target.table {
-                        name.clone_from(&candidate.table);
-                    } else if *name == candidate.table {
-                        name.clone_from(&target.table);
+    steps.fault(
+        steps.config.undo,
+        Label("loses what it acknowledged: replica", replica, 0),
+        |engine, next| {
+            next.residue = true;
+            let mut tables = (*engine.tables.get(next.replicas[replica].tables)).clone();
+            match &engine.stmts.get(stmt).statement.ddl {
+                Ddl::Exchange { target, candidate } => {
+                    for (name, _) in &mut tables {
+                        if *name == target.table {
+                            name.clone_from(&candidate.table);
+                        } else if *name == candidate.table {
+                            name.clone_from(&target.table);
+                        }
                     }
                 }
-            }
-            Ddl::Rename { from, to } => {
-                for (name, _) in tables.iter_mut().filter(|(name, _)| *name == to.table) {
-                    name.clone_from(&from.table);
+                Ddl::Rename { from, to } => {
+                    for (name, _) in tables.iter_mut().filter(|(name, _)| *name == to.table) {
+                        name.clone_from(&from.table);
+                    }
                 }
+                Ddl::DropIfExists { .. } | Ddl::CreateIfNotExists { .. } => {}
             }
-            Ddl::DropIfExists { .. } | Ddl::CreateIfNotExists { .. } => {}
-        }
-        tables.sort();
-        next.members[member].tables = engine.tables.id(tables);
-        Ok(())
-    });
+            tables.sort();
+            next.replicas[replica].tables = engine.tables.id(tables);
+            Ok(())
+        },
+    );
 }
 
-/// An upgrade that one member has seen reaches every member in the end.
+/// An upgrade that one replica has seen reaches every replica in the end.
 fn upgrade_steps(steps: &mut Steps<'_>) {
     if !steps.config.reprint {
         return;
     }
-    let upgraded = |steps: &Steps<'_>, member: usize| {
-        let tables = steps.engine.tables.get(steps.state.members[member].tables);
+    let upgraded = |steps: &Steps<'_>, replica: usize| {
+        let tables = steps.engine.tables.get(steps.state.replicas[replica].tables);
         tables.iter().any(|(_, generation)| *generation >= real::REPRINTED)
     };
-    let members = 0..steps.state.members.len();
-    let begun = members.clone().any(|member| upgraded(steps, member));
-    for member in members {
-        if upgraded(steps, member) {
+    let replicas = 0..steps.state.replicas.len();
+    let begun = replicas.clone().any(|replica| upgraded(steps, replica));
+    for replica in replicas {
+        if upgraded(steps, replica) {
             continue;
         }
-        let label = Label("prints definitions differently from now on: member", member, 0);
+        let label = Label("prints definitions differently from now on: replica", replica, 0);
         let step = |engine: &mut Engine, next: &mut State| {
-            let tables = engine.tables.get(next.members[member].tables);
+            let tables = engine.tables.get(next.replicas[replica].tables);
             let reprinted = tables.iter().map(|(name, g)| (name.clone(), g + real::REPRINTED)).collect();
-            next.members[member].tables = engine.tables.id(reprinted);
+            next.replicas[replica].tables = engine.tables.id(reprinted);
             Ok(())
         };
         if begun { steps.fair(label, step) } else { steps.fault(true, label, step) }
@@ -290,17 +294,17 @@ fn author_steps(steps: &mut Steps<'_>) {
         return;
     }
     let (name, next) = (real::candidate(0), real::desired(1));
-    let free = |member: &Member| {
-        let tables = steps.engine.tables.get(member.tables);
-        member.up && tables.iter().all(|(borne, generation)| *borne != name && *generation != next)
+    let free = |replica: &Replica| {
+        let tables = steps.engine.tables.get(replica.tables);
+        replica.up && tables.iter().all(|(borne, generation)| *borne != name && *generation != next)
     };
-    if state.members.iter().all(free) {
+    if state.replicas.iter().all(free) {
         steps.unfair(Label("the old name is borne anew: generation", next.into(), 0), |engine, s| {
-            for member in &mut s.members {
-                let mut tables = (*engine.tables.get(member.tables)).clone();
+            for replica in &mut s.replicas {
+                let mut tables = (*engine.tables.get(replica.tables)).clone();
                 tables.push((name.clone(), next));
                 tables.sort();
-                member.tables = engine.tables.id(tables);
+                replica.tables = engine.tables.id(tables);
             }
             Ok(())
         });

@@ -1,17 +1,17 @@
 //! A person at work on an operation that has stopped (J): moves its tables to private names, finishes or reverts
-//! members, decides; and the pass over that verdict, with the real `judge`. What the pass reads and its
+//! replicas, decides; and the pass over that verdict, with the real `judge`. What the pass reads and its
 //! compare-and-swap are two steps: the world may move between them.
 
 use super::engine::{CallData, Engine, Stmt};
 use super::input::{Exec, scanned};
 use super::judge::{apply, enqueue};
 use super::next::{Label, Steps};
-use super::state::{Entry, Last, Member, Stage, State};
+use super::state::{Entry, Last, Replica, Stage, State};
 use super::{real, worker};
 use crate::admission::inventory;
 use crate::authority::{Mutation, PendingCas};
-use crate::driver::verdict::{SlotName, ask};
-use crate::record::{Record, Slot};
+use crate::driver::verdict::{RecordName, ask};
+use crate::record::{Record, StoredRecord};
 use crate::sql::parse::{Ddl, Statement, TableName};
 use crate::types::identity::{Action, CANDIDATE_INFIX, RETIRED_INFIX};
 use crate::verdict::{Decision, Inspection, Verdict, evidence};
@@ -19,7 +19,7 @@ use crate::verdict::{Decision, Inspection, Verdict, evidence};
 /// Names that no statement of ours ever says begin with this.
 const KEPT: &str = "kept_";
 /// A cluster of one replicates nothing.
-const MEMBERS_MIN: usize = 2;
+const REPLICAS_MIN: usize = 2;
 
 pub(super) fn steps(steps: &mut Steps<'_>) {
     if !steps.config.verdicts {
@@ -42,7 +42,7 @@ pub(super) fn steps(steps: &mut Steps<'_>) {
         // Who comes and who goes is settled first.
         if !drifted(steps.state, &record) {
             move_away(steps, &record, op);
-            // In a Replicated database no statement changes one member alone.
+            // In a Replicated database no statement changes one replica alone.
             if !steps.config.replicated {
                 by_hand(steps, &record);
             }
@@ -59,10 +59,10 @@ pub(super) fn steps(steps: &mut Steps<'_>) {
 /// `RENAME … ON CLUSTER`, so that each host does it after everything that was queued before (J-2).
 fn move_away(steps: &mut Steps<'_>, record: &Record, op: usize) {
     for (at, name) in record.all_names().into_iter().enumerate().filter(|(_, n)| n != real::TARGET) {
-        let there = (0..steps.state.members.len()).any(|m| tables(steps, m).iter().any(|(n, _)| *n == name));
+        let there = (0..steps.state.replicas.len()).any(|m| tables(steps, m).iter().any(|(n, _)| *n == name));
         let sent: Vec<&Entry> =
             steps.state.queue.iter().filter(|e| moved(steps.engine, e).as_ref() == Some(&name)).collect();
-        // A statement that a member refused is repeated, once it is over everywhere.
+        // A statement that a replica refused is repeated, once it is over everywhere.
         if !there || sent.iter().any(|entry| !is_over(entry)) {
             continue;
         }
@@ -94,34 +94,34 @@ fn is_over(entry: &Entry) -> bool {
     entry.hosts.iter().all(|host| matches!(host, Exec::Finished(_)))
 }
 
-/// Finishes or reverts one member, with private names only, once every member has moved its tables away.
+/// Finishes or reverts one replica, with private names only, once every replica has moved its tables away.
 fn by_hand(steps: &mut Steps<'_>, record: &Record) {
     let ours = |name: &str| name.contains(CANDIDATE_INFIX) || name.contains(RETIRED_INFIX);
     if steps.state.queue.iter().any(|e| moved(steps.engine, e).is_some() && !is_over(e)) {
         return;
     }
-    for member in (0..steps.state.members.len()).filter(|m| steps.state.members[*m].up) {
-        let now = tables(steps, member);
+    for replica in (0..steps.state.replicas.len()).filter(|m| steps.state.replicas[*m].up) {
+        let now = tables(steps, replica);
         if now.iter().any(|(name, _)| record.all_names().contains(name) && ours(name)) {
             continue;
         }
         for (name, generation) in now.iter().filter(|(name, _)| name.starts_with(KEPT)) {
-            let label = Label("the person exchanges: member, generation", member, usize::from(*generation));
+            let label = Label("the person exchanges: replica, generation", replica, usize::from(*generation));
             let changed = now.iter().map(|(n, g)| match n.as_str() {
                 real::TARGET => (name.clone(), *g),
                 n if n == name => (real::TARGET.to_owned(), *g),
                 n => (n.to_owned(), *g),
             });
             let changed = changed.collect();
-            steps.person(label, |engine, next| put(engine, next, member, changed));
+            steps.person(label, |engine, next| put(engine, next, replica, changed));
         }
         if record.payload.predecessor.is_none() && now.iter().any(|(name, _)| name == real::TARGET) {
             let back = |(name, generation): &(String, u8)| {
                 (if name == real::TARGET { format!("{KEPT}back") } else { name.clone() }, *generation)
             };
             let changed = now.iter().map(back).collect();
-            let label = Label("the person takes the target away: member", member, 0);
-            steps.person(label, |engine, next| put(engine, next, member, changed));
+            let label = Label("the person takes the target away: replica", replica, 0);
+            steps.person(label, |engine, next| put(engine, next, replica, changed));
         }
     }
 }
@@ -129,21 +129,21 @@ fn by_hand(steps: &mut Steps<'_>, record: &Record) {
 fn put(
     engine: &mut Engine,
     next: &mut State,
-    member: usize,
+    replica: usize,
     mut now: Vec<(String, u8)>,
 ) -> Result<(), String> {
     now.sort();
-    next.members[member].tables = engine.tables.id(now);
+    next.replicas[replica].tables = engine.tables.id(now);
     Ok(())
 }
 
-fn tables(steps: &Steps<'_>, member: usize) -> Vec<(String, u8)> {
-    (*steps.engine.tables.get(steps.state.members[member].tables)).clone()
+fn tables(steps: &Steps<'_>, replica: usize) -> Vec<(String, u8)> {
+    (*steps.engine.tables.get(steps.state.replicas[replica].tables)).clone()
 }
 
-/// The members are not those that the record binds.
+/// The replicas are not those that the record binds.
 fn drifted(state: &State, record: &Record) -> bool {
-    record.payload.inventory.members.len() != state.members.len()
+    record.payload.inventory.replicas.len() != state.replicas.len()
 }
 
 fn decisions(steps: &Steps<'_>, record: &Record) -> Vec<Decision> {
@@ -157,37 +157,37 @@ fn decisions(steps: &Steps<'_>, record: &Record) -> Vec<Decision> {
         all.push(Decision::Rebaselined);
     }
     if drifted(steps.state, record)
-        && let Some(inventory) = real::inventory(steps.engine.shape(steps.state.members.len()))
+        && let Some(inventory) = real::inventory(steps.engine.shape(steps.state.replicas.len()))
     {
         all.push(Decision::Rebound(inventory.digest()));
     }
     all
 }
 
-/// Members that come and go for good, and a Rebound that names no slot. Whoever changes members does it before moving
+/// Replicas that come and go for good, and a Rebound that names no record. Whoever changes replicas does it before moving
 /// tables.
 pub(super) fn membership_steps(steps: &mut Steps<'_>) {
     let (config, state) = (steps.config, steps.state);
-    let members = state.members.len();
-    if usize::from(state.bound) != members && config.verdicts {
-        steps.person(Label("the facade is bound anew: members", members, 0), |_, next| {
-            next.bound = members as u8;
+    let replicas = state.replicas.len();
+    if usize::from(state.bound) != replicas && config.verdicts {
+        steps.person(Label("the control table is bound anew: replicas", replicas, 0), |_, next| {
+            next.bound = replicas as u8;
             Ok(())
         });
     }
     if state.queue.iter().any(|entry| moved(steps.engine, entry).is_some()) {
         return;
     }
-    let leaves = config.membership && members > MEMBERS_MIN;
-    steps.fault(leaves, Label("is removed for good: member", members - 1, 0), |_, next| {
-        next.members.pop();
+    let leaves = config.membership && replicas > REPLICAS_MIN;
+    steps.fault(leaves, Label("is removed for good: replica", replicas - 1, 0), |_, next| {
+        next.replicas.pop();
         Ok(())
     });
-    for like in 0..members {
-        let label = Label("joins: member, with the tables of", members, like);
+    for like in 0..replicas {
+        let label = Label("joins: replica, with the tables of", replicas, like);
         steps.fault(config.membership, label, |_, next| {
-            let joins = Member { up: true, ..next.members[like].clone() };
-            next.members.push(joins);
+            let joins = Replica { up: true, ..next.replicas[like].clone() };
+            next.replicas.push(joins);
             Ok(())
         });
     }
@@ -202,7 +202,7 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
     let state = steps.state;
     let Some(afresh) = afresh(steps.engine, state, late) else { return };
     let verdict = Verdict {
-        uid: format!("verdict-{}", afresh.slot.version),
+        uid: format!("verdict-{}", afresh.stored.version),
         operation: steps.engine.intents[op].operation,
         decision: decision.clone(),
         evidence: afresh.digest(),
@@ -212,9 +212,9 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
     if late && judge(&Inspection { deadlines_past: false, ..afresh.clone() }).is_ok() {
         return;
     }
-    steps.engine.reached.insert(format!("verdict {} on {}", decision.as_str(), afresh.slot.record.phase));
+    steps.engine.reached.insert(format!("verdict {} on {}", decision.as_str(), afresh.stored.record.phase));
     let Some(server) = real::server(0) else { return };
-    let (_, mutation) = PendingCas::new(Some(&afresh.slot), record, None, server.clone(), real::now(false));
+    let (_, mutation) = PendingCas::new(Some(&afresh.stored), record, None, server.clone(), real::now(false));
     let call = steps.engine.calls.id(CallData::Mutate(server, mutation));
     let step = |engine: &mut Engine, next: &mut State| {
         if late {
@@ -229,45 +229,45 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
 
 pub(super) fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<Inspection> {
     let row = engine.rows.get(state.row()?);
-    let slot = Slot::decode(&row).ok()?;
-    let names = &slot.record.payload.names;
-    let name = SlotName {
+    let stored = StoredRecord::decode(&row).ok()?;
+    let names = &stored.record.payload.names;
+    let name = RecordName {
         root: real::root(),
         cluster: names.cluster.clone(),
         database: names.database.clone(),
         target: names.target.clone(),
         declared_internal_replication: false,
     };
-    let found: Vec<Option<u32>> = state.members.iter().map(|m| m.up.then_some(m.tables)).collect();
-    let members = super::input::members(engine, &ask(&name, &slot.record), &found).ok()?;
-    let rows = scanned(engine, state, &evidence::tokens(&slot.record));
-    let inventory = inventory(&name.cluster, false, &members);
+    let found: Vec<Option<u32>> = state.replicas.iter().map(|m| m.up.then_some(m.tables)).collect();
+    let replicas = super::input::replicas(engine, &ask(&name, &stored.record), &found).ok()?;
+    let rows = scanned(engine, state, &evidence::tokens(&stored.record));
+    let inventory = inventory(&name.cluster, false, &replicas);
     Some(Inspection {
-        slot,
+        stored,
         rows: Some(rows),
-        members,
+        replicas,
         inventory,
         running: Some(false),
         deadlines_past: late,
     })
 }
 
-/// How many members a verdict binds, if it binds others.
+/// How many replicas a verdict binds, if it binds others.
 fn rebinds(steps: &mut Steps<'_>, mutation: &Mutation) -> Option<u8> {
     let now = steps.engine.record(steps.state.row()?).ok()?;
     let (Mutation::Insert(row) | Mutation::Update { row, .. }) = mutation;
-    let members = Record::decode(row).ok()?.payload.inventory.members.len();
-    (members != now.payload.inventory.members.len()).then_some(members as u8)
+    let replicas = Record::decode(row).ok()?.payload.inventory.replicas.len();
+    (replicas != now.payload.inventory.replicas.len()).then_some(replicas as u8)
 }
 
 fn store(steps: &mut Steps<'_>, call: u32) {
     let Some(mutation) = worker::mutation(steps.engine, call) else { return };
     // J-4: the binding row first.
-    if let Some(members) = rebinds(steps, &mutation).filter(|members| *members != steps.state.bound) {
+    if let Some(replicas) = rebinds(steps, &mutation).filter(|replicas| *replicas != steps.state.bound) {
         steps.person(
-            Label("the facade is bound as a verdict says: members", members.into(), 0),
+            Label("the control table is bound as a verdict says: replicas", replicas.into(), 0),
             |_, next| {
-                next.bound = members;
+                next.bound = replicas;
                 Ok(())
             },
         );

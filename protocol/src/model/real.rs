@@ -1,14 +1,14 @@
-//! Real values of the protocol for the model's small numbers: members, generations, names, intents.
+//! Real values of the protocol for the model's small numbers: replicas, generations, names, intents.
 
 use crate::admission;
 use crate::admission::preflight::{
-    Accepted, Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
+    Accepted, Grant, Limits, PreflightAnswer, PreflightAsk, ReplicaFacts, ReplicaSet, TableUse,
 };
 use crate::authority::Now;
 use crate::driver::intent::Intent;
 use crate::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use crate::observation::inventory::{ClusterRow, Inventory, Member};
-use crate::observation::members::Health;
+use crate::observation::inventory::{ClusterRow, Inventory, Replica};
+use crate::observation::replicas::Health;
 use crate::record::Owner;
 use crate::sql::parse::{Ddl, Statement, TableName};
 use crate::types::canonical::{Canonical, Digest};
@@ -56,11 +56,11 @@ pub(crate) fn server(at: usize) -> Option<ServerUuid> {
     ServerUuid::parse(&format!("00000000-0000-0000-0000-{:012}", at + 1))
 }
 
-/// How the members are spread. Sharded: the first member is shard 1, and all others are shard 2. Every member then has its own
+/// How the replicas are spread. Sharded: the first replica is shard 1, and all others are shard 2. Every replica then has its own
 /// UUID for each generation, and every shard its own path.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Shape {
-    pub(crate) members: usize,
+    pub(crate) replicas: usize,
     pub(crate) sharded: bool,
     /// An installer has copied the tables with their UUIDs.
     pub(crate) copied: bool,
@@ -72,14 +72,14 @@ impl Shape {
         if self.sharded && at > 0 { (2, at as u32) } else { (1, at as u32 + 1) }
     }
 
-    /// The members of this one's shard.
+    /// The replicas of this one's shard.
     pub(crate) fn peers(self, at: usize) -> impl Iterator<Item = usize> {
-        (0..self.members).filter(move |other| self.place(*other).0 == self.place(at).0)
+        (0..self.replicas).filter(move |other| self.place(*other).0 == self.place(at).0)
     }
 
-    /// Rows of a table on each member; there are ten in all.
+    /// Rows of a table on each replica; there are ten in all.
     pub(crate) fn rows(self) -> u64 {
-        if self.sharded && self.members > 1 { 5 } else { 10 }
+        if self.sharded && self.replicas > 1 { 5 } else { 10 }
     }
 
     fn generation(self, n: u8, at: usize) -> Option<GenerationIdentity> {
@@ -95,7 +95,7 @@ impl Shape {
 }
 
 fn view(shape: Shape, local: usize) -> Vec<ClusterRow> {
-    (0..shape.members)
+    (0..shape.replicas)
         .map(|n| ClusterRow {
             shard: shape.place(n).0,
             replica: shape.place(n).1,
@@ -107,14 +107,14 @@ fn view(shape: Shape, local: usize) -> Vec<ClusterRow> {
         .collect()
 }
 
-/// The members that the facade is bound to.
+/// The replicas that the control table is bound to.
 pub(crate) fn inventory(shape: Shape) -> Option<Inventory> {
-    let member = |n: usize| {
+    let node = |n: usize| {
         let (shard, replica) = shape.place(n);
-        Some(Member { shard, replica, host: host(n), port: 9000, server_uuid: server(n)? })
+        Some(Replica { shard, number: replica, host: host(n), port: 9000, server_uuid: server(n)? })
     };
-    let members = (0..shape.members).map(member).collect::<Option<_>>()?;
-    Some(Inventory { cluster: "c".into(), members })
+    let replicas = (0..shape.replicas).map(node).collect::<Option<_>>()?;
+    Some(Inventory { cluster: "c".into(), replicas })
 }
 
 pub(crate) fn host(at: usize) -> String {
@@ -163,8 +163,8 @@ pub(crate) fn fact(shape: Shape, n: Option<u8>, at: usize) -> TableFact {
     }
 }
 
-pub(crate) fn healthy(members: usize) -> Health {
-    let n = members as u64;
+pub(crate) fn healthy(replicas: usize) -> Health {
+    let n = replicas as u64;
     let health = Health {
         active_replicas: n,
         total_replicas: n,
@@ -176,9 +176,9 @@ pub(crate) fn healthy(members: usize) -> Health {
     health
 }
 
-/// One member's answer, without tables.
-pub(crate) fn answer(shape: Shape, at: usize) -> Option<crate::observation::members::MemberAnswer> {
-    Some(crate::observation::members::MemberAnswer {
+/// One replica's answer, without tables.
+pub(crate) fn answer(shape: Shape, at: usize) -> Option<crate::observation::replicas::ReplicaAnswer> {
+    Some(crate::observation::replicas::ReplicaAnswer {
         server_uuid: server(at)?,
         server_version: "25.8".into(),
         view: view(shape, at),
@@ -254,7 +254,7 @@ pub(crate) fn unobstructed(ask: &PreflightAsk, shape: Shape, target: bool) -> Pr
         names.push(ask.target.clone());
     }
     let facts = |at: usize| {
-        Some(MemberFacts {
+        Some(ReplicaFacts {
             server_uuid: server(at)?,
             server_version: "25.8".into(),
             definitions: vec![],
@@ -294,9 +294,9 @@ pub(crate) fn unobstructed(ask: &PreflightAsk, shape: Shape, target: bool) -> Pr
         })
     };
     PreflightAnswer {
-        members: (0..shape.members).filter_map(facts).collect(),
+        replicas: (0..shape.replicas).filter_map(facts).collect(),
         failures: vec![],
-        facade: table("publication", "publication_authority"),
+        control_table: table("publication", "publication_authority"),
         backlog: vec![],
     }
 }

@@ -1,5 +1,5 @@
 //! Q: repairs. Statements for single servers are lost, held back or run twice; a person orders either direction whenever the
-//! real verdict allows it; and a power failure takes back a member's last changes.
+//! real verdict allows it; and a power failure takes back a replica's last changes.
 
 use super::engine::{CallData, Engine, Stmt};
 use super::input::{Exec, InputKey};
@@ -24,7 +24,7 @@ type Done = Result<(), String>;
 
 /// Stands for a guard among the generations.
 pub(super) const GUARD: u8 = 15;
-/// How many changes of a member a power failure can take back.
+/// How many changes of a replica a power failure can take back.
 const UNSYNCED_MAX: usize = 2;
 
 /// What a configuration lets happen.
@@ -42,7 +42,7 @@ pub(crate) struct Repairs {
 #[derive(Debug)]
 pub(crate) struct Known {
     config: Repairs,
-    /// The member and its statement.
+    /// The replica and its statement.
     statements: Interner<(usize, Local)>,
     by_row: HashMap<u32, Option<Rc<Repair>>>,
 }
@@ -59,8 +59,8 @@ impl Known {
     pub(super) fn call(&mut self, permits: &[LocalPermit]) -> Result<CallData, String> {
         let mut ids = Vec::new();
         for order in permits.iter().map(LocalPermit::order) {
-            let member = (0..8).find(|at| real::server(*at).as_ref() == Some(&order.server));
-            ids.push(self.statements.id((member.ok_or("no such server")?, order.statement.clone())));
+            let replica = (0..8).find(|at| real::server(*at).as_ref() == Some(&order.server));
+            ids.push(self.statements.id((replica.ok_or("no such server")?, order.statement.clone())));
         }
         Ok(CallData::Local(ids))
     }
@@ -85,9 +85,9 @@ fn target(engine: &Engine, tables: u32) -> Option<u8> {
 pub(super) fn send(steps: &mut Steps<'_>, at: usize, busy: &Busy, all: &[u32]) {
     let (config, done) = (steps.config, busy.partial.len());
     let Some(&id) = all.get(done) else { return };
-    let member_of = |id: &u32| steps.engine.repair.statements.get(*id).0;
-    let member = member_of(&id);
-    let failed = all.iter().zip(&busy.partial).any(|(id, did)| member_of(id) == member && did.is_none());
+    let replica_of = |id: &u32| steps.engine.repair.statements.get(*id).0;
+    let replica = replica_of(&id);
+    let failed = all.iter().zip(&busy.partial).any(|(id, did)| replica_of(id) == replica && did.is_none());
     let is_last = done + 1 == all.len();
     let go_on = move |engine: &mut Engine, state: &mut State, did: bool| {
         if let Stage::Busy(busy) = &mut state.workers[at].stage {
@@ -95,29 +95,29 @@ pub(super) fn send(steps: &mut Steps<'_>, at: usize, busy: &Busy, all: &[u32]) {
         }
         if is_last { answer(engine, state, at, InputKey::SentLocal) } else { Ok(()) }
     };
-    // The member may have been removed for good.
-    if failed || steps.state.members.get(member).is_none_or(|server| !server.up || server.recovering) {
-        return steps.fair(Label("sends nothing: worker, member", at, member), |e, s| go_on(e, s, false));
+    // The replica may have been removed for good.
+    if failed || steps.state.replicas.get(replica).is_none_or(|server| !server.up || server.recovering) {
+        return steps.fair(Label("sends nothing: worker, replica", at, replica), |e, s| go_on(e, s, false));
     }
-    if config.replicated && current(steps.state, member).is_some() {
+    if config.replicated && current(steps.state, replica).is_some() {
         // The replica applies the log before it adds to it.
         return;
     }
-    steps.fair(Label("sends a local statement: worker, member", at, member), |e, s| {
+    steps.fair(Label("sends a local statement: worker, replica", at, replica), |e, s| {
         let did = execute(e, s, id)?;
         go_on(e, s, did)
     });
     let fails = config.loss || config.refuse;
-    steps.fault(fails, Label("has its local statement fail: worker, member", at, member), |e, s| {
+    steps.fault(fails, Label("has its local statement fail: worker, replica", at, replica), |e, s| {
         go_on(e, s, false)
     });
-    steps.fault(config.loss, Label("loses a local answer: worker, member", at, member), |e, s| {
+    steps.fault(config.loss, Label("loses a local answer: worker, replica", at, replica), |e, s| {
         execute(e, s, id)?;
         go_on(e, s, false)
     });
     steps.fault(
         config.delay,
-        Label("has its local statement held back: worker, member", at, member),
+        Label("has its local statement held back: worker, replica", at, replica),
         |e, s| {
             s.network.push(Held::Local(id));
             go_on(e, s, false)
@@ -125,7 +125,7 @@ pub(super) fn send(steps: &mut Steps<'_>, at: usize, busy: &Busy, all: &[u32]) {
     );
     steps.fault(
         config.twice,
-        Label("has its local statement doubled: worker, member", at, member),
+        Label("has its local statement doubled: worker, replica", at, replica),
         |e, s| {
             s.network.push(Held::Local(id));
             let did = execute(e, s, id)?;
@@ -135,11 +135,11 @@ pub(super) fn send(steps: &mut Steps<'_>, at: usize, busy: &Busy, all: &[u32]) {
 }
 
 pub(super) fn arrive(steps: &mut Steps<'_>, at: usize, id: u32) {
-    let member = steps.engine.repair.statements.get(id).0;
-    let server = &steps.state.members[member];
-    let lags = steps.config.replicated && (server.recovering || current(steps.state, member).is_some());
+    let replica = steps.engine.repair.statements.get(id).0;
+    let server = &steps.state.replicas[replica];
+    let lags = steps.config.replicated && (server.recovering || current(steps.state, replica).is_some());
     if server.up && !lags {
-        steps.fair(Label("a local statement arrives late: member", member, 0), |engine, next| {
+        steps.fair(Label("a local statement arrives late: replica", replica, 0), |engine, next| {
             next.network.remove(at);
             execute(engine, next, id).map(|_| ())
         });
@@ -148,12 +148,12 @@ pub(super) fn arrive(steps: &mut Steps<'_>, at: usize, id: u32) {
 
 /// Whether the statement succeeded.
 fn execute(engine: &mut Engine, state: &mut State, id: u32) -> Result<bool, String> {
-    let (member, statement) = (*engine.repair.statements.get(id)).clone();
+    let (replica, statement) = (*engine.repair.statements.get(id)).clone();
     let ddls = match statement {
         Local::Exchange(target, candidate) => vec![Ddl::Exchange { target, candidate }],
         Local::Rename(pairs) => pairs.into_iter().map(|(from, to)| Ddl::Rename { from, to }).collect(),
-        Local::CreateGuard(guard) => return guard_statement(engine, state, member, &guard.table, true),
-        Local::DropGuard(guard) => return guard_statement(engine, state, member, &guard.table, false),
+        Local::CreateGuard(guard) => return guard_statement(engine, state, replica, &guard.table, true),
+        Local::DropGuard(guard) => return guard_statement(engine, state, replica, &guard.table, false),
         #[allow(unreachable_patterns)]
         other => return Err(format!("a repair sent {other:?}")),
     };
@@ -165,12 +165,12 @@ fn execute(engine: &mut Engine, state: &mut State, id: u32) -> Result<bool, Stri
         let statement = Statement { ddl, cluster: String::new() };
         let token = format!("local:{id}");
         let stmt = engine.stmts.id(Stmt { op: 0, action: Action::Bootstrap, epoch: 0, token, statement });
-        if run(engine, state, member, stmt)? != 0 {
+        if run(engine, state, replica, stmt)? != 0 {
             return Ok(false);
         }
         if engine.replicated {
-            let mut hosts = vec![Exec::Pending; state.members.len()];
-            hosts[member] = Exec::Finished(0);
+            let mut hosts = vec![Exec::Pending; state.replicas.len()];
+            hosts[replica] = Exec::Finished(0);
             state.queue.push(Entry { stmt, hosts, gone: false });
         }
     }
@@ -180,11 +180,11 @@ fn execute(engine: &mut Engine, state: &mut State, id: u32) -> Result<bool, Stri
 fn guard_statement(
     engine: &mut Engine,
     state: &mut State,
-    member: usize,
+    replica: usize,
     name: &str,
     creates: bool,
 ) -> Result<bool, String> {
-    let mut tables = (*engine.tables.get(state.members[member].tables)).clone();
+    let mut tables = (*engine.tables.get(state.replicas[replica].tables)).clone();
     match (tables.iter().position(|(borne, _)| borne == name), creates) {
         (None, true) => tables.push((name.to_owned(), GUARD)),
         (Some(at), false) if tables[at].1 == GUARD => drop(tables.remove(at)),
@@ -193,14 +193,14 @@ fn guard_statement(
     }
     tables.sort();
     let tables = engine.tables.id(tables);
-    changed(engine, state, member, tables).map(|()| true)
+    changed(engine, state, replica, tables).map(|()| true)
 }
 
-/// A statement leaves a member with these tables.
-pub(super) fn changed(engine: &mut Engine, state: &mut State, member: usize, tables: u32) -> Done {
-    let before = std::mem::replace(&mut state.members[member].tables, tables);
+/// A statement leaves a replica with these tables.
+pub(super) fn changed(engine: &mut Engine, state: &mut State, replica: usize, tables: u32) -> Done {
+    let before = std::mem::replace(&mut state.replicas[replica].tables, tables);
     if engine.repair.config.power_loss && before != tables {
-        let unsynced = &mut state.members[member].unsynced;
+        let unsynced = &mut state.replicas[replica].unsynced;
         unsynced.push(before);
         let dropped = engine.tables.get(tables).len() < engine.tables.get(before).len();
         unsynced.drain(..if dropped { unsynced.len() } else { unsynced.len().saturating_sub(UNSYNCED_MAX) });
@@ -233,9 +233,9 @@ pub(super) fn judge_row(engine: &mut Engine, state: &State, row: u32) -> Done {
         Direction::Revert => record.payload.predecessor.as_ref(),
     };
     let wanted = wanted.map(real::number);
-    let holds = state.members.iter().all(|member| target(engine, member.tables) == wanted);
+    let holds = state.replicas.iter().all(|replica| target(engine, replica.tables) == wanted);
     if !holds && !lost_power(engine, state) {
-        return Err(format!("Q-3: a proof of {:?} while a member has another target", repair.direction));
+        return Err(format!("Q-3: a proof of {:?} while a replica has another target", repair.direction));
     }
     let swaps = repair.steps.len() > 1;
     engine.reached.insert(format!(
@@ -247,11 +247,11 @@ pub(super) fn judge_row(engine: &mut Engine, state: &State, row: u32) -> Done {
 }
 
 pub(super) fn steps(steps: &mut Steps<'_>) {
-    for (member, server) in steps.state.members.iter().enumerate() {
+    for (replica, server) in steps.state.replicas.iter().enumerate() {
         for (kept, tables) in server.unsynced.iter().enumerate() {
-            steps.fault(true, Label("loses power: member, changes kept", member, kept), |_, next| {
-                (next.members[member].tables, next.residue) = (*tables, true);
-                next.members[member].unsynced.clear();
+            steps.fault(true, Label("loses power: replica, changes kept", replica, kept), |_, next| {
+                (next.replicas[replica].tables, next.residue) = (*tables, true);
+                next.replicas[replica].unsynced.clear();
                 Ok(())
             });
         }
@@ -273,15 +273,15 @@ fn order(steps: &mut Steps<'_>, direction: Direction) -> Option<()> {
     let record = steps.engine.record(row).ok()?;
     let is_new = stored(steps.engine, state).is_none_or(|repair| repair.direction != direction);
     let is_open = record.epoch == 1 && record.payload.verdicts.len() < steps.config.repairs.orders;
-    if !is_open || !is_new || state.members.iter().any(|member| member.recovering) {
+    if !is_open || !is_new || state.replicas.iter().any(|replica| replica.recovering) {
         return None;
     }
     let afresh = super::person::afresh(steps.engine, state, false)?;
-    let uid = format!("verdict-{}", afresh.slot.version);
+    let uid = format!("verdict-{}", afresh.stored.version);
     let verdict = RepairVerdict::new(uid, record.operation, direction, afresh.digest());
     let next = judge(&verdict, &afresh, real::now(false)).ok()?;
     let server = real::server(0)?;
-    let (_, mutation) = PendingCas::new(Some(&afresh.slot), next, None, server.clone(), real::now(false));
+    let (_, mutation) = PendingCas::new(Some(&afresh.stored), next, None, server.clone(), real::now(false));
     steps.engine.reached.insert(format!("verdict {} on {}", direction.as_str(), record.phase));
     let label = if direction == Direction::Finish { "a Finish verdict" } else { "a Revert verdict" };
     steps.person(Label(label, 0, 0), |engine, next| apply(engine, next, &mutation).map(|_| ()));

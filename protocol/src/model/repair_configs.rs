@@ -10,7 +10,7 @@ pub(super) fn must_reach(config: &Config) -> Vec<&'static str> {
     let revert =
         if config.replicated && config.absent_target { "repair Revert" } else { "repair Revert by swaps" };
     let wanted =
-        [(automatic || orders > 0, "repair Finish by swaps"), (orders > 0 && config.members > 1, revert)];
+        [(automatic || orders > 0, "repair Finish by swaps"), (orders > 0 && config.replicas > 1, revert)];
     wanted.into_iter().filter_map(|(is, end)| is.then_some(end)).collect()
 }
 
@@ -20,7 +20,7 @@ const ORDERED: Repairs = Repairs { automatic: false, orders: 1, ..AUTOMATIC };
 const TURNED: Repairs = Repairs { orders: 2, ..ORDERED };
 
 fn config(name: &'static str, repairs: Repairs) -> Config {
-    let base = Config { name, repairs, members: 2, workers: vec![0], faults: 2, ..Config::default() };
+    let base = Config { name, repairs, replicas: 2, workers: vec![0], faults: 2, ..Config::default() };
     Config { snapshot: true, coarse: true, ..base }
 }
 
@@ -47,7 +47,7 @@ pub(super) fn heavy() -> Vec<Config> {
         Config { coarse: false, removal: true, ..failing("n2_repair_double_execution", AUTOMATIC) },
         Config { loss: true, crash: true, down: true, ..config("n2_repair_crash", AUTOMATIC) },
         Config { snapshot: false, split: true, ..failing("n2_repair_split", AUTOMATIC) },
-        Config { members: 3, sharded: true, ..failing("n3_repair_two_shards", AUTOMATIC) },
+        Config { replicas: 3, sharded: true, ..failing("n3_repair_two_shards", AUTOMATIC) },
         Config { faults: 1, refuse: true, ..late("n2_repair_verdicts", TURNED) },
         Config { faults: 1, absent_target: true, ..late("n2_repair_guards", TURNED) },
         Config { faults: 3, workers: vec![0, 0], refuse: true, ..config("n2_w2_repair", AUTOMATIC) },
@@ -56,7 +56,7 @@ pub(super) fn heavy() -> Vec<Config> {
         Config { faults: 1, removal: true, ..database("n2_repair_database_log_verdicts", TURNED) },
         Config { absent_target: true, ..database("n2_repair_database_log_absent_target", stops(ORDERED)) },
         Config {
-            members: 1,
+            replicas: 1,
             faults: 1,
             workers: vec![0, 1, 2],
             retains: Some(Retains::ForLong),

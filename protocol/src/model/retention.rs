@@ -47,12 +47,12 @@ pub(super) fn equip(engine: &Engine, intent: Intent, new: impl FnOnce(Intent) ->
 pub(super) fn after_publication(engine: &mut Engine, config: &Config, mut state: State) -> State {
     let (workers, faults) = (state.workers.split_off(1), std::mem::take(&mut state.faults));
     while state.workers[0].stage != Stage::Idle(Last::Succeeded) {
-        // The members' steps come last, and a worker would wait for them.
+        // The replicas' steps come last, and a worker would wait for them.
         let step = successors(engine, config, &state).into_iter().rfind(|step| step.by == By::World);
         state = step.expect("a step").next.expect("the first publication succeeds");
     }
     state.queue.clear();
-    state.slot.drain(..state.slot.len() - 1);
+    state.stored.drain(..state.stored.len() - 1);
     state.workers.extend(workers);
     if config.absence {
         super::absence::begin(engine, &mut state);
@@ -65,7 +65,7 @@ pub(super) fn is_upkeep(config: &Config, op: u8) -> bool {
     config.retains.is_some() && usize::from(op) == UPKEEP
 }
 
-/// Two workers on one record multiply the states. So most configurations let the upkeep begin a pass only while the slot is
+/// Two workers on one record multiply the states. So most configurations let the upkeep begin a pass only while the record is
 /// free or the rollback is idle. A pass that has begun still races with everything.
 pub(super) fn stands_back(steps: &mut Steps<'_>, at: usize) -> bool {
     let state = steps.state;
@@ -92,14 +92,14 @@ pub(super) fn judge_move_row(state: &mut State, last: &Record, next: &Record) ->
     }
     let orphaned = last.phase == Phase::Prepared && state.operations[ROLLBACK].deleted;
     if !last.phase.is_final() && !orphaned {
-        return Err(format!("R-5: a move took a slot in {}", last.phase));
+        return Err(format!("R-5: a move took a record in {}", last.phase));
     }
     state.operations[UPKEEP].predecessor = next.payload.predecessor.as_ref().map(real::number);
     state.operations[UPKEEP].desired = Some(real::number(&next.payload.desired));
     Ok(())
 }
 
-/// Whenever the slot is free, every table beside the target is listed, and every listed table is there.
+/// Whenever the record is free, every table beside the target is listed, and every listed table is there.
 pub(super) fn judge_listing(engine: &mut Engine, state: &State, row: u32) -> Result<(), String> {
     if engine.retains.is_none() || !engine.is_final(row) {
         return Ok(());
@@ -111,11 +111,11 @@ pub(super) fn judge_listing(engine: &mut Engine, state: &State, row: u32) -> Res
     let mut listed: Vec<(String, u8)> =
         generations.iter().map(|kept| (kept.name.clone(), number(kept))).collect();
     listed.sort();
-    for member in &state.members {
-        let mut tables = (*engine.tables.get(member.tables)).clone();
+    for replica in &state.replicas {
+        let mut tables = (*engine.tables.get(replica.tables)).clone();
         tables.retain(|(name, _)| name != real::TARGET);
         if tables != listed {
-            return Err(format!("R-5: the record lists {listed:?}, and a member has {tables:?}"));
+            return Err(format!("R-5: the record lists {listed:?}, and a replica has {tables:?}"));
         }
     }
     let reached = match (record.is_move(), listed.first()) {
@@ -128,7 +128,7 @@ pub(super) fn judge_listing(engine: &mut Engine, state: &State, row: u32) -> Res
     Ok(())
 }
 
-/// A RENAME or DROP is about to change a table on some member.
+/// A RENAME or DROP is about to change a table on some replica.
 pub(super) fn judge_effect(
     engine: &mut Engine,
     state: &State,
@@ -142,11 +142,11 @@ pub(super) fn judge_effect(
     if record.phase.is_final() || !holds {
         return Err(format!("R-5: a late {:?} changed generation {generation}", stmt.action));
     }
-    let is_live = |member: &super::state::Member| {
-        engine.tables.get(member.tables).iter().any(|(name, g)| name == real::TARGET && *g == generation)
+    let is_live = |replica: &super::state::Replica| {
+        engine.tables.get(replica.tables).iter().any(|(name, g)| name == real::TARGET && *g == generation)
     };
     let is_due = retains == Retains::Briefly && generation == real::OLD && record.is_move();
-    if stmt.action == Action::Drop && (!is_due || state.members.iter().any(is_live)) {
+    if stmt.action == Action::Drop && (!is_due || state.replicas.iter().any(is_live)) {
         return Err(format!("R-5: a DROP hit generation {generation}, which is live, restored or not due"));
     }
     Ok(())
@@ -162,7 +162,7 @@ pub(super) fn is_settled(engine: &mut Engine, state: &State) -> bool {
         name == real::TARGET
             || (name.contains(RETIRED_INFIX) && (retains == Retains::ForLong || *generation != real::OLD))
     };
-    state.members.iter().all(|member| engine.tables.get(member.tables).iter().all(is_tidy))
+    state.replicas.iter().all(|replica| engine.tables.get(replica.tables).iter().all(is_tidy))
 }
 
 /// What a configuration must reach, so that it is known to contain the race.
@@ -179,7 +179,7 @@ pub(super) fn config(name: &'static str, retains: Retains) -> Config {
     Config {
         name,
         retains: Some(retains),
-        members: 2,
+        replicas: 2,
         workers: vec![0, 1, 2],
         faults: 1,
         snapshot: true,
@@ -189,7 +189,7 @@ pub(super) fn config(name: &'static str, retains: Retains) -> Config {
 }
 
 pub(super) fn light() -> Vec<Config> {
-    let one = |name, retains| Config { members: 1, ..config(name, retains) };
+    let one = |name, retains| Config { replicas: 1, ..config(name, retains) };
     vec![
         Config { delay: true, crash: true, ..one("n1_expiry_and_rollback", Retains::Briefly) },
         Config { coarse: false, twice: true, ..one("n1_expiry_and_rollback_twice", Retains::Briefly) },
@@ -207,7 +207,7 @@ pub(super) fn heavy() -> Vec<Config> {
         },
         Config { refuse: true, ..config("n2_expiry_and_rollback_refused", Retains::Briefly) },
         Config {
-            members: 1,
+            replicas: 1,
             deletion: true,
             loss: true,
             ..config("n1_rollback_gives_up_and_loss", Retains::ForLong)

@@ -5,7 +5,7 @@ use super::input::Exec;
 use super::real;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Member {
+pub(crate) struct Replica {
     pub(crate) tables: u32,
     pub(crate) up: bool,
     /// It rebuilds its replica of a `Replicated` database.
@@ -61,7 +61,7 @@ pub(crate) struct Busy {
     pub(crate) expired: bool,
     /// Ghost: the last mutation took effect and was acknowledged to this worker.
     pub(crate) applied: bool,
-    /// Members read so far, where members are read one by one.
+    /// Replicas read so far, where replicas are read one by one.
     pub(crate) partial: Vec<Option<u32>>,
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct Busy {
 pub(crate) struct Worker {
     pub(crate) op: u8,
     pub(crate) stage: Stage,
-    /// Memory between passes: the version first seen long enough ago or not, and whether members disagreed.
+    /// Memory between passes: the version first seen long enough ago or not, and whether replicas disagreed.
     pub(crate) seen: Option<u64>,
     pub(crate) stale: bool,
     /// Its `Retries`; none = empty.
@@ -83,7 +83,7 @@ pub(crate) struct Operation {
     pub(crate) deleted: bool,
     /// See [`Config::foreign`].
     pub(crate) foreign: bool,
-    /// Ghost: generation of the target when the slot was taken last.
+    /// Ghost: generation of the target when the record was taken last.
     pub(crate) predecessor: Option<u8>,
     /// Ghost: generation of the candidate at that moment.
     pub(crate) desired: Option<u8>,
@@ -93,16 +93,16 @@ pub(crate) struct Operation {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct State {
-    pub(crate) members: Vec<Member>,
+    pub(crate) replicas: Vec<Replica>,
     /// The newest row, and the one before for stale reads.
-    pub(crate) slot: Vec<u32>,
+    pub(crate) stored: Vec<u32>,
     pub(crate) queue: Vec<Entry>,
     pub(crate) network: Vec<Held>,
     pub(crate) workers: Vec<Worker>,
     pub(crate) operations: Vec<Operation>,
     /// A verdict that was judged and is not stored yet: its pending `Mutate` call.
     pub(crate) verdict: Option<u32>,
-    /// How many members the facade's binding row names (J-4).
+    /// How many replicas the control table's binding row names (J-4).
     pub(crate) bound: u8,
     /// The platform lets nothing be dispatched for now.
     pub(crate) suspended: bool,
@@ -120,8 +120,8 @@ pub(crate) struct State {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Config {
     pub(crate) name: &'static str,
-    pub(crate) members: usize,
-    /// Two shards, and other identities on each member (see [`real::Shape`]).
+    pub(crate) replicas: usize,
+    /// Two shards, and other identities on each replica (see [`real::Shape`]).
     pub(crate) sharded: bool,
     /// By worker: the operation it works for.
     pub(crate) workers: Vec<u8>,
@@ -134,11 +134,11 @@ pub(crate) struct Config {
     pub(crate) loss: bool,
     pub(crate) crash: bool,
     pub(crate) stale: bool,
-    /// Members are read one by one.
+    /// Replicas are read one by one.
     pub(crate) split: bool,
     /// All reads up to the next effect are one step: what is read is true at one moment.
     pub(crate) snapshot: bool,
-    /// A member runs and marks an entry in one step.
+    /// A replica runs and marks an entry in one step.
     pub(crate) coarse: bool,
     pub(crate) permit: bool,
     pub(crate) delay: bool,
@@ -149,7 +149,7 @@ pub(crate) struct Config {
     pub(crate) twice: bool,
     pub(crate) undo: bool,
     pub(crate) removal: bool,
-    /// The loader drops whatever has the candidate's name, on any member that has run the swap.
+    /// The loader drops whatever has the candidate's name, on any replica that has run the swap.
     pub(crate) loader_drops: bool,
     pub(crate) deletion: bool,
     /// C-11: operation 0 is another Kubernetes cluster's. It counts as gone at any time, and goes on working.
@@ -159,9 +159,9 @@ pub(crate) struct Config {
     pub(crate) one_name: bool,
     /// The platform suspends dispatching, and lets it go on.
     pub(crate) suspend: bool,
-    /// An upgrade: members print definitions differently from now on, one after the other.
+    /// An upgrade: replicas print definitions differently from now on, one after the other.
     pub(crate) reprint: bool,
-    /// Members are removed for good, or join with the tables of another.
+    /// Replicas are removed for good, or join with the tables of another.
     pub(crate) membership: bool,
     /// `membership: Follow`: see [`super::membership`].
     pub(crate) follows: bool,
@@ -169,9 +169,9 @@ pub(crate) struct Config {
     pub(crate) verdicts: bool,
     /// Operation 0 has retained the old table. See [`super::retention`].
     pub(crate) retains: Option<super::retention::Retains>,
-    /// The upkeep also joins a rollback that is in the middle of a pass and holds the slot.
+    /// The upkeep also joins a rollback that is in the middle of a pass and holds the record.
     pub(crate) eager_upkeep: bool,
-    /// The last member is down when the rollback begins. See [`super::absence`].
+    /// The last replica is down when the rollback begins. See [`super::absence`].
     pub(crate) absence: bool,
     pub(crate) repairs: super::repair::Repairs,
 }
@@ -209,17 +209,17 @@ impl State {
             settled: false,
         };
         let mut state = Self {
-            members: vec![
-                Member { tables, up: true, recovering: false, unsynced: Vec::new() };
-                config.members
+            replicas: vec![
+                Replica { tables, up: true, recovering: false, unsynced: Vec::new() };
+                config.replicas
             ],
-            slot: Vec::new(),
+            stored: Vec::new(),
             queue: Vec::new(),
             network: Vec::new(),
             workers: config.workers.iter().map(idle).collect(),
             operations: vec![operation; usize::from(operations)],
             verdict: None,
-            bound: config.members as u8,
+            bound: config.replicas as u8,
             suspended: false,
             faults: config.faults,
             nonce: 0,
@@ -236,12 +236,12 @@ impl State {
     }
 
     pub(crate) fn row(&self) -> Option<u32> {
-        self.slot.last().copied()
+        self.stored.last().copied()
     }
 
     /// The row before the newest; none inside = there was none yet.
     pub(crate) fn older_row(&self) -> Option<Option<u32>> {
-        match self.slot.as_slice() {
+        match self.stored.as_slice() {
             [] => None,
             [_] => Some(None),
             [older, ..] => Some(Some(*older)),

@@ -119,10 +119,10 @@ pub(super) fn answer(engine: &mut Engine, state: &mut State, at: usize, input: I
 
 /// What a pending read finds now.
 fn read(engine: &Engine, state: &State, call: u32) -> Option<InputKey> {
-    let tables = || state.members.iter().map(|m| m.up.then_some(m.tables)).collect();
+    let tables = || state.replicas.iter().map(|m| m.up.then_some(m.tables)).collect();
     match &*engine.calls.get(call) {
-        CallData::ReadSlot => Some(slot(state, rows(state))),
-        CallData::Members(_) => Some(InputKey::Members(call, tables())),
+        CallData::ReadRecord => Some(stored(state, rows(state))),
+        CallData::Replicas(_) => Some(InputKey::Replicas(call, tables())),
         CallData::Preflight(_) => Some(InputKey::Preflight(call, tables())),
         CallData::Scan(tokens) => {
             let entries = state.queue.iter().enumerate().filter(|(_, entry)| {
@@ -185,15 +185,15 @@ fn give(engine: &mut Engine, state: &mut State, at: usize, input: InputKey) -> D
 }
 
 pub(super) fn up(state: &State, server: &ServerUuid) -> Option<u8> {
-    let at = (0..state.members.len()).find(|at| real::server(*at).as_ref() == Some(server))?;
-    state.members[at].up.then_some(at as u8)
+    let at = (0..state.replicas.len()).find(|at| real::server(*at).as_ref() == Some(server))?;
+    state.replicas[at].up.then_some(at as u8)
 }
 
 fn pending(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
     let (config, call) = (steps.config, busy.call);
     match &*steps.engine.calls.get(call) {
-        CallData::ReadSlot => read_slot(steps, at, busy),
-        CallData::Members(_) => members(steps, at, busy),
+        CallData::ReadRecord => read_stored(steps, at, busy),
+        CallData::Replicas(_) => replicas(steps, at, busy),
         CallData::Scan(_) => {
             steps.fair(Label("scans the queue: worker", at, 0), |e, s| read_on(e, s, at, call));
             steps.fault(config.loss, Label("cannot scan the queue: worker", at, 0), |e, s| {
@@ -235,49 +235,49 @@ pub(super) fn read_on(engine: &mut Engine, state: &mut State, at: usize, call: u
 }
 
 fn rows(state: &State) -> Vec<Option<Option<u32>>> {
-    state.members.iter().map(|m| m.up.then_some(state.row())).collect()
+    state.replicas.iter().map(|m| m.up.then_some(state.row())).collect()
 }
 
-fn slot(state: &State, rows: Vec<Option<Option<u32>>>) -> InputKey {
-    InputKey::Slot(rows, state.bound)
+fn stored(state: &State, rows: Vec<Option<Option<u32>>>) -> InputKey {
+    InputKey::StoredRecord(rows, state.bound)
 }
 
-fn read_slot(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
+fn read_stored(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
     let config = steps.config;
-    steps.fair(Label("reads the slot: worker", at, 0), |e, s| {
-        let found = slot(s, rows(s));
+    steps.fair(Label("reads the record: worker", at, 0), |e, s| {
+        let found = stored(s, rows(s));
         answer(e, s, at, found)
     });
     match wait_matters(steps.engine, steps.state) {
         Ok(true) if !busy.late && may_wait(config, steps.state) => {
             after_wait(steps, Some(at), waited_out(at), |e, s| {
                 wait(e, s, at);
-                let found = slot(s, rows(s));
+                let found = stored(s, rows(s));
                 answer(e, s, at, found)
             });
         }
         Ok(_) => {}
-        Err(what) => steps.fair(Label("reads the slot: worker", at, 0), |_, _| Err(what)),
+        Err(what) => steps.fair(Label("reads the record: worker", at, 0), |_, _| Err(what)),
     }
-    for member in 0..steps.state.members.len() {
-        steps.fault(config.loss, Label("cannot read the slot: worker, member", at, member), |e, s| {
+    for replica in 0..steps.state.replicas.len() {
+        steps.fault(config.loss, Label("cannot read the record: worker, replica", at, replica), |e, s| {
             let mut rows = rows(s);
-            rows[member] = None;
-            let found = slot(s, rows);
+            rows[replica] = None;
+            let found = stored(s, rows);
             answer(e, s, at, found)
         });
         let Some(older) = steps.state.older_row() else { continue };
-        steps.fault(config.stale, Label("reads the slot stale: worker, member", at, member), |e, s| {
+        steps.fault(config.stale, Label("reads the record stale: worker, replica", at, replica), |e, s| {
             let mut rows = rows(s);
-            rows[member] = rows[member].map(|_| older);
-            let found = slot(s, rows);
+            rows[replica] = rows[replica].map(|_| older);
+            let found = stored(s, rows);
             answer(e, s, at, found)
         });
     }
     if let Some(older) = steps.state.older_row() {
-        steps.fault(config.stale, Label("reads the slot stale everywhere: worker", at, 0), |e, s| {
+        steps.fault(config.stale, Label("reads the record stale everywhere: worker", at, 0), |e, s| {
             let rows = rows(s).into_iter().map(|row| row.map(|_| older)).collect();
-            let found = slot(s, rows);
+            let found = stored(s, rows);
             answer(e, s, at, found)
         });
     }
@@ -340,7 +340,7 @@ fn pass(engine: &mut Engine, state: &mut State, at: usize, late: bool) -> Done {
     if late {
         wait(engine, state, at);
     }
-    let found = slot(state, rows(state));
+    let found = stored(state, rows(state));
     answer(engine, state, at, found)
 }
 
@@ -350,16 +350,16 @@ pub(super) fn may_wait(config: &Config, state: &State) -> bool {
     config.delay || state.network.is_empty()
 }
 
-fn members(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
+fn replicas(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
     let call = busy.call;
-    let all = steps.state.members.len();
+    let all = steps.state.replicas.len();
     let read = busy.partial.len();
     let next = if steps.config.split { read + 1 } else { all };
-    // One by one: the world moves between two members.
+    // One by one: the world moves between two replicas.
     let take = move |s: &mut State, lost: Option<usize>| -> Vec<Option<u32>> {
         let fresh = (read..next).map(|m| {
-            let member = &s.members[m];
-            (member.up && lost != Some(m)).then_some(member.tables)
+            let replica = &s.replicas[m];
+            (replica.up && lost != Some(m)).then_some(replica.tables)
         });
         let found: Vec<Option<u32>> = fresh.collect();
         match &mut s.workers[at].stage {
@@ -371,14 +371,14 @@ fn members(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
         }
     };
     let give = move |e: &mut super::engine::Engine, s: &mut State, found: Vec<Option<u32>>| {
-        if found.len() < all { Ok(()) } else { answer(e, s, at, InputKey::Members(call, found)) }
+        if found.len() < all { Ok(()) } else { answer(e, s, at, InputKey::Replicas(call, found)) }
     };
-    steps.fair(Label("reads members: worker, up to", at, next), |e, s| {
+    steps.fair(Label("reads replicas: worker, up to", at, next), |e, s| {
         let found = take(s, None);
         give(e, s, found)
     });
     for lost in read..next {
-        steps.fault(steps.config.loss, Label("cannot read: worker, member", at, lost), |e, s| {
+        steps.fault(steps.config.loss, Label("cannot read: worker, replica", at, lost), |e, s| {
             let found = take(s, Some(lost));
             give(e, s, found)
         });

@@ -7,7 +7,6 @@ pub struct Backlog {
     pub entry: String,
     /// A host that has not finished it.
     pub host: String,
-    /// Its port.
     pub port: u16,
     /// What it is there.
     pub state: EntryState,

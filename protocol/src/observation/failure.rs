@@ -42,8 +42,8 @@ pub enum ReadFailure {
     Credentials,
     /// A right is missing (`ACCESS_DENIED`).
     AccessDenied,
-    /// Each member answers us, and not one through another (`ACCESS_DENIED`).
-    BetweenMembers,
+    /// Each replica answers us, and not one through another (`ACCESS_DENIED`).
+    BetweenReplicas,
     /// The user's profile forbids a setting (`ACCESS_DENIED`): no grant is missing.
     Forbidden,
     /// The server has no such column, function or setting; its code.

@@ -1,6 +1,7 @@
 //! Tells which generation of a table a name points to.
 
 use crate::sql::distributed::Distributed;
+use crate::sql::engine::EngineName;
 use crate::sql::marks::Mark;
 use crate::sql::parse::{Token, fingerprint, table_elements, tokenize};
 use crate::sql::walk::parenthesised;
@@ -13,7 +14,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GenerationIdentity {
-    /// UUID of the table.
     pub uuid: TableUuid,
     /// Digest of the normalised `engine_full`.
     pub engine_digest: Digest,
@@ -38,7 +38,7 @@ impl GenerationIdentity {
     }
 
     /// In what another one is not the same.
-    pub fn differs_in(&self, other: &Self) -> Vec<Part> {
+    pub(crate) fn differs_in(&self, other: &Self) -> Vec<Part> {
         let parts = [
             (Part::Uuid, self.uuid == other.uuid),
             (Part::Ensemble, self.zookeeper_name == other.zookeeper_name),
@@ -54,7 +54,7 @@ impl GenerationIdentity {
         !self.zookeeper_path.is_empty()
     }
 
-    /// Whether two members that have these tables are in one replica group (P-1).
+    /// Whether two replicas that have these tables are in one replica group (P-1).
     pub fn replicates_with(&self, other: &Self) -> bool {
         self.is_replicated()
             && (&self.zookeeper_name, &self.zookeeper_path) == (&other.zookeeper_name, &other.zookeeper_path)
@@ -83,7 +83,7 @@ pub enum Part {
     Schema,
 }
 
-/// What the catalog says of one existing table, as read from one member.
+/// What the catalog says of one existing table, as read from one replica.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TableRow {
     /// `system.tables.uuid`.
@@ -100,25 +100,23 @@ pub struct TableRow {
     pub replication: Option<Replication>,
 }
 
-/// Replication facts of one table on one member.
+/// Replication facts of one table on one replica.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Replication {
     /// Keeper ensemble.
     pub zookeeper_name: String,
     /// Path of the table.
     pub zookeeper_path: String,
-    /// Name of this replica.
     pub replica_name: String,
 }
 
-/// What a name points to on one member.
+/// What a name points to on one replica.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TableFact {
     /// Nothing has the name.
     Absent,
     /// A table of the MergeTree family, identified.
     Generation {
-        /// Its identity.
         identity: GenerationIdentity,
         /// Its replica's name here.
         replica_name: String,
@@ -172,7 +170,7 @@ impl NotAGeneration {
 
 /// [`identify`] for a caller that takes replicated tables only.
 pub fn table_fact(row: &TableRow) -> TableFact {
-    if row.engine.starts_with("Replicated") {
+    if row.engine.is_replicated() {
         identify(row)
     } else {
         TableFact::Other(NotAGeneration::Engine(row.engine.clone()))
@@ -186,10 +184,10 @@ pub fn identify(row: &TableRow) -> TableFact {
 
 fn generation(row: &TableRow) -> Result<TableFact, NotAGeneration> {
     // SharedMergeTree keeps its data in common with other servers, and no catalog says with which.
-    if !row.engine.ends_with("MergeTree") || row.engine.starts_with("Shared") {
+    if !row.engine.is_merge_tree() || row.engine.starts_with("Shared") {
         return Err(NotAGeneration::of_engine(row));
     }
-    let replicated = row.engine.starts_with("Replicated");
+    let replicated = row.engine.is_replicated();
     let uuid = TableUuid::parse(&row.uuid).ok_or(NotAGeneration::NoUuid)?;
     // A table stays the same one while a rebuild pauses it (Y-6).
     let engine_full = Mark::strip(&row.engine_full);
@@ -228,7 +226,7 @@ impl EngineFull {
     /// the macro it came from (two spellings of one path: which one is printed depends on how the table was made).
     pub fn parse(text: &str, uuid: &TableUuid) -> Option<Self> {
         let mut tokens = tokenize(text)?;
-        if !matches!(tokens.first()?, Token::Word(engine) if engine.starts_with("Replicated") && engine.ends_with("MergeTree"))
+        if !matches!(tokens.first()?, Token::Word(engine) if engine.is_replicated() && engine.is_merge_tree())
         {
             return None;
         }

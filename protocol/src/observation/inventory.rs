@@ -1,8 +1,8 @@
-//! B-1, B-2, A-5: the expected members of a cluster, and agreement among them.
+//! B-1, B-2, A-5: the expected replicas of a cluster, and agreement among them.
 
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::ServerUuid;
-use crate::types::limits::MEMBERS_MAX;
+use crate::types::limits::REPLICAS_MAX;
 use crate::types::remedies;
 use crate::types::rule::Rule;
 use serde::{Deserialize, Serialize};
@@ -11,17 +11,18 @@ use std::collections::{BTreeMap, BTreeSet};
 mod shards;
 mod views;
 pub(crate) use shards::place;
-pub use shards::{member_label, row_name};
+pub use shards::{replica_label, row_name};
 use views::{Row, differs, label, shape, unanswered, who};
 
 /// One expected replica.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Member {
+pub struct Replica {
     /// `system.clusters.shard_num`.
     pub shard: u32,
     /// `system.clusters.replica_num`.
-    pub replica: u32,
+    #[serde(rename = "replica")]
+    pub number: u32,
     /// `system.clusters.host_name`: also the join key with the DDL queue.
     pub host: String,
     /// Native port.
@@ -30,15 +31,15 @@ pub struct Member {
     pub server_uuid: ServerUuid,
 }
 
-/// How a member of a cluster of one shard is named to people.
-pub fn member_name(host: &str, port: u16, replica: u32) -> String {
+/// How a replica of a cluster of one shard is named to people.
+pub fn replica_host_name(host: &str, port: u16, replica: u32) -> String {
     format!("{host}:{port} (replica {replica})")
 }
 
-impl Member {
+impl Replica {
     /// How it is named to people. It cannot know whether shard 1 is the only one, so prefer [`Inventory::name_of`].
     pub fn name(&self) -> String {
-        member_label(&self.host, self.port, (self.shard > 1).then_some(self.shard), self.replica)
+        replica_label(&self.host, self.port, (self.shard > 1).then_some(self.shard), self.number)
     }
 
     /// Host and native port: what names it in the DDL queue.
@@ -47,16 +48,17 @@ impl Member {
     }
 }
 
-/// The members of a cluster, ordered by shard and replica number.
+/// The replicas of a cluster, ordered by shard and replica number.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Inventory {
     /// Cluster name.
     pub cluster: String,
     /// All of them.
-    pub members: Vec<Member>,
+    #[serde(rename = "members")]
+    pub replicas: Vec<Replica>,
 }
 
-/// One row of one member's `system.clusters`.
+/// One row of one replica's `system.clusters`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterRow {
     /// Shard number.
@@ -67,7 +69,7 @@ pub struct ClusterRow {
     pub host: String,
     /// Native port.
     pub port: u16,
-    /// Whether the member takes this row for itself.
+    /// Whether the replica takes this row for itself.
     pub is_local: bool,
     /// None where the server's version lacks the column.
     pub internal_replication: Option<bool>,
@@ -81,7 +83,7 @@ pub fn accept_internal_replication_off(view: &mut [ClusterRow]) {
 
 /// What one server that answered says of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct MemberView {
+pub struct ReplicaView {
     /// Who answered.
     pub server_uuid: ServerUuid,
     /// Its `system.clusters`, this cluster only.
@@ -97,10 +99,10 @@ pub enum InventoryError {
     )]
     UnknownCluster(String),
     /// Too many shards.
-    #[error("clusterName: {0} shards (shard_num) in remote_servers; at most {MEMBERS_MAX} are supported")]
+    #[error("clusterName: {0} shards (shard_num) in remote_servers; at most {REPLICAS_MAX} are supported")]
     Shards(usize),
     /// Too many replicas, over all shards.
-    #[error("clusterName: {0} replicas in remote_servers; at most {MEMBERS_MAX} are supported")]
+    #[error("clusterName: {0} replicas in remote_servers; at most {REPLICAS_MAX} are supported")]
     Replicas(usize),
     /// Two rows share their place or their endpoint.
     #[error("clusterName: {0} is listed twice in remote_servers, by number or by endpoint; list it once")]
@@ -125,7 +127,7 @@ pub enum InventoryError {
         /// The rows that only one of them has.
         differs: String,
     },
-    /// A server knows itself not at all, or as several rows: it would never pick up its queue entry (K07).
+    /// A server knows itself not at all, or as several rows: it would never pick up its queue entry.
     #[error(
         "{server} has {count} is_local rows in system.clusters, expected one; check the host names and ports in remote_servers"
     )]
@@ -135,7 +137,7 @@ pub enum InventoryError {
         /// How many rows.
         count: usize,
     },
-    /// One server answered for two members (K09).
+    /// One server answered for two replicas.
     #[error("{server} responded twice: two rows or endpoints reach the same server{missing}")]
     SameServerTwice {
         /// Which, as far as the views tell.
@@ -143,10 +145,9 @@ pub enum InventoryError {
         /// Rows that no server takes for its own, if any.
         missing: String,
     },
-    /// Two servers take one row for theirs (K09).
+    /// Two servers take one row for theirs.
     #[error("two servers have is_local = 1 for {row}: {one} and {other}{missing}")]
     OneRowTwice {
-        /// The row.
         row: String,
         /// By UUID.
         one: String,
@@ -169,7 +170,7 @@ pub enum InventoryError {
 
 impl InventoryError {
     /// Whether the shape is unsupported (against: incomplete).
-    pub fn is_topology(&self) -> bool {
+    pub(crate) fn is_topology(&self) -> bool {
         matches!(
             self,
             Self::Shards(_)
@@ -198,19 +199,19 @@ impl InventoryError {
             }
             Self::ViewsDiffer { .. } => Some(remedies::SAME_VIEW),
             Self::NotExactlyOneLocal { .. } | Self::OneRowTwice { .. } => Some(remedies::IS_LOCAL),
-            Self::Incomplete { .. } => Some(remedies::MEMBER_MISSING),
+            Self::Incomplete { .. } => Some(remedies::REPLICA_MISSING),
             _ => None,
         }
     }
 }
 
 impl Inventory {
-    /// Forms the inventory that every member's own view agrees on (B-1, B-2).
+    /// Forms the inventory that every replica's own view agrees on (B-1, B-2).
     ///
     /// `declared_internal_replication` counts only where the catalog lacks the column.
     pub fn agree(
         cluster: &str,
-        views: &[MemberView],
+        views: &[ReplicaView],
         declared_internal_replication: bool,
     ) -> Result<Self, InventoryError> {
         let mut by_server = BTreeMap::new();
@@ -243,25 +244,26 @@ impl Inventory {
         Self::attribute(cluster, views)
     }
 
-    fn attribute(cluster: &str, views: &[MemberView]) -> Result<Self, InventoryError> {
-        let mut members: BTreeMap<(u32, u32), Member> = BTreeMap::new();
+    fn attribute(cluster: &str, views: &[ReplicaView]) -> Result<Self, InventoryError> {
+        let mut replicas: BTreeMap<(u32, u32), Replica> = BTreeMap::new();
         // By server, not as the answers came: each look names the same one.
-        let ordered: BTreeMap<&ServerUuid, &MemberView> = views.iter().map(|v| (&v.server_uuid, v)).collect();
+        let ordered: BTreeMap<&ServerUuid, &ReplicaView> =
+            views.iter().map(|v| (&v.server_uuid, v)).collect();
         for view in ordered.into_values() {
             let local: Vec<&ClusterRow> = view.rows.iter().filter(|row| row.is_local).collect();
             let [own] = local.as_slice() else {
                 let server = who(views, &view.server_uuid);
                 return Err(InventoryError::NotExactlyOneLocal { server, count: local.len() });
             };
-            let member = Member {
+            let replica = Replica {
                 shard: own.shard,
-                replica: own.replica,
+                number: own.replica,
                 host: own.host.clone(),
                 port: own.port,
                 server_uuid: view.server_uuid.clone(),
             };
-            // Two servers that take one row for themselves: the other row's member never answered.
-            if let Some(other) = members.insert((own.shard, own.replica), member) {
+            // Two servers that take one row for themselves: the other row's replica never answered.
+            if let Some(other) = replicas.insert((own.shard, own.replica), replica) {
                 return Err(InventoryError::OneRowTwice {
                     row: row_name(&view.rows, own),
                     one: other.server_uuid.to_string(),
@@ -270,18 +272,18 @@ impl Inventory {
                 });
             }
         }
-        Ok(Self { cluster: cluster.to_owned(), members: members.into_values().collect() })
+        Ok(Self { cluster: cluster.to_owned(), replicas: replicas.into_values().collect() })
     }
 
     /// independent of row order and of resolved addresses.
     pub fn digest(&self) -> Digest {
-        let ordered: BTreeSet<&Member> = self.members.iter().collect();
+        let ordered: BTreeSet<&Replica> = self.replicas.iter().collect();
         ordered
             .into_iter()
             .fold(Canonical::new("inventory/v1").text(&self.cluster), |digest, m| {
                 digest
                     .number(m.shard.into())
-                    .number(m.replica.into())
+                    .number(m.number.into())
                     .text(&m.host)
                     .number(m.port.into())
                     .text(m.server_uuid.as_str())
@@ -289,23 +291,23 @@ impl Inventory {
             .digest()
     }
 
-    /// The member with this identity.
-    pub fn by_uuid(&self, uuid: &ServerUuid) -> Option<&Member> {
-        self.members.iter().find(|m| &m.server_uuid == uuid)
+    /// The replica with this identity.
+    pub fn by_uuid(&self, uuid: &ServerUuid) -> Option<&Replica> {
+        self.replicas.iter().find(|m| &m.server_uuid == uuid)
     }
 
-    /// The member that a queue row is about.
-    pub fn by_endpoint(&self, host: &str, port: u16) -> Option<&Member> {
-        self.members.iter().find(|m| m.host == host && m.port == port)
+    /// The replica that a queue row is about.
+    pub fn by_endpoint(&self, host: &str, port: u16) -> Option<&Replica> {
+        self.replicas.iter().find(|m| m.host == host && m.port == port)
     }
 }
 
 fn check_shape(rows: &[Row], declared_internal_replication: bool) -> Result<(), InventoryError> {
     let shards: BTreeSet<u32> = rows.iter().map(|r| r.0).collect();
-    if shards.len() > MEMBERS_MAX {
+    if shards.len() > REPLICAS_MAX {
         return Err(InventoryError::Shards(shards.len()));
     }
-    if rows.len() > MEMBERS_MAX {
+    if rows.len() > REPLICAS_MAX {
         return Err(InventoryError::Replicas(rows.len()));
     }
     let name = |row: &Row| label(row, shards.len() > 1);
@@ -315,7 +317,7 @@ fn check_shape(rows: &[Row], declared_internal_replication: bool) -> Result<(), 
             return Err(InventoryError::DuplicateReplica(name(row)));
         }
     }
-    // A shard of one member has nobody to write twice.
+    // A shard of one replica has nobody to write twice.
     let replicated = || rows.chunk_by(|a, b| a.0 == b.0).filter(|shard| shard.len() > 1).flatten();
     if let Some(row) = replicated().find(|row| row.4 == Some(false)) {
         return Err(InventoryError::InternalReplication(name(row)));

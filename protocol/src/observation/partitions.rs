@@ -1,8 +1,9 @@
 //! T: what the replicas report about the partitions of the target, the source and the twin.
 
 use super::failure::ReadFailure;
-use super::inventory::{Inventory, Member};
+use super::inventory::{Inventory, Replica};
 use super::unread::read_failures;
+use crate::sql::engine::EngineName;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{fingerprint, table_elements, tokenize};
 use crate::sql::ttl::Ttl;
@@ -13,7 +14,7 @@ use crate::types::identity::{Names, ServerUuid};
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 
-/// What to read of every member, each at its own endpoint.
+/// What to read of every replica, each at its own endpoint.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct PartitionAsk {
     /// Database of the tables.
@@ -27,7 +28,7 @@ pub struct PartitionAsk {
     pub partitions: Vec<String>,
     /// How the `log_comment` of the operation's statements begins, if running ones are to be counted.
     pub running: Option<String>,
-    /// T-4: the Keeper path of the target, for each member that is to read its log.
+    /// T-4: the Keeper path of the target, for each replica that is to read its log.
     pub logs: BTreeMap<ServerUuid, String>,
     /// T-4: the source's name before it was renamed. A log entry may have either name.
     pub former_source: Option<String>,
@@ -35,9 +36,9 @@ pub struct PartitionAsk {
     pub links: bool,
     /// T-2: whether to read [`PartedTable::zones`].
     pub zones: bool,
-    /// Whether to read [`MemberPartitions::outdated`].
+    /// Whether to read [`ReplicaPartitions::outdated`].
     pub outdated: bool,
-    /// T-2: whether to read [`MemberPartitions::deadlines`], which scans the columns of the TTLs in the source.
+    /// T-2: whether to read [`ReplicaPartitions::deadlines`], which scans the columns of the TTLs in the source.
     pub deadlines: bool,
 }
 
@@ -72,14 +73,13 @@ pub struct Parts {
     pub patched: bool,
 }
 
-/// One table on one member.
+/// One table on one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct PartedTable {
     /// Name of its engine.
     pub engine: String,
     /// Its engine clause, with keys and settings.
     pub engine_full: String,
-    /// Its storage policy.
     pub storage_policy: String,
     /// Partition key, sorting key and primary key.
     pub keys: [String; 3],
@@ -112,7 +112,7 @@ impl PartedTable {
 
     /// Whether a merge can combine rows.
     pub(crate) fn merges_rows(&self) -> bool {
-        !matches!(self.engine.as_str(), "MergeTree" | "ReplicatedMergeTree")
+        self.engine.merges_rows()
     }
 
     pub(crate) fn rows(&self, partition: &str) -> u64 {
@@ -130,7 +130,7 @@ impl PartedTable {
 }
 
 /// T-2: REPLACE PARTITION copies parts as they are, so the copy would lack what has not been written into them yet.
-pub(crate) fn unsettled(names: &Names, name: &str, table: &PartedTable, member: &str) -> Option<Finding> {
+pub(crate) fn unsettled(names: &Names, name: &str, table: &PartedTable, replica: &str) -> Option<Finding> {
     const APPLY: &str = "Run ALTER TABLE … APPLY PATCHES on that table. The publication then continues.";
     const AWAIT: &str = "The publication continues when it has finished. If system.mutations shows that it fails, run KILL MUTATION.";
     let (id, parts) = table.partitions.iter().find(|(_, parts)| parts.mutating || parts.patched)?;
@@ -142,7 +142,7 @@ pub(crate) fn unsettled(names: &Names, name: &str, table: &PartedTable, member: 
         true => ("an unfinished mutation", AWAIT),
         false => ("a lightweight update that needs APPLY PATCHES", APPLY),
     };
-    let message = format!("{field}: partition {id} of {name} has {what} on {member}");
+    let message = format!("{field}: partition {id} of {name} has {what} on {replica}");
     Some(Rule::T2.waits(code, message).remedied(remedy))
 }
 
@@ -179,9 +179,9 @@ pub struct TableLog {
     pub replacements: Vec<(u64, String, bool)>,
 }
 
-/// What one member answered.
+/// What one replica answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub struct MemberPartitions {
+pub struct ReplicaPartitions {
     /// The live table.
     pub target: PartedTable,
     /// The table with the new partitions.
@@ -209,7 +209,7 @@ pub struct MemberPartitions {
     pub deadlines: Vec<PartDeadline>,
 }
 
-impl MemberPartitions {
+impl ReplicaPartitions {
     /// Whether this partition of the target has inactive parts that no active part covers.
     pub(crate) fn has_replaced_parts_on_disk(&self, partition: &str) -> bool {
         let active = self.target.partitions.get(partition);
@@ -217,31 +217,30 @@ impl MemberPartitions {
     }
 }
 
-/// What all members answered.
+/// What all replicas answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct PartitionAnswer {
     /// Every answer.
-    pub members: Vec<(ServerUuid, MemberPartitions)>,
+    pub replicas: Vec<(ServerUuid, ReplicaPartitions)>,
     /// Endpoints that gave none, with why.
     pub failures: Vec<(String, ReadFailure)>,
 }
 
-/// A member with its answer.
-pub(crate) type Replica<'a> = (&'a Member, &'a MemberPartitions);
+/// A replica with its answer.
+pub(crate) type Answering<'a> = (&'a Replica, &'a ReplicaPartitions);
 
 impl PartitionAnswer {
-    /// B-2: the answers of these groups, if every member gave one.
+    /// B-2: the answers of these groups, if every replica gave one.
     pub(crate) fn by_group<'a>(
         &'a self,
         inventory: &Inventory,
-        groups: &[Vec<&'a Member>],
-    ) -> Result<Vec<Vec<Replica<'a>>>, Finding> {
+        groups: &[Vec<&'a Replica>],
+    ) -> Result<Vec<Vec<Answering<'a>>>, Finding> {
         read_failures(&self.failures).map_or(Ok(()), Err)?;
-        let replica = |member: &&'a Member| {
-            let found = self.members.iter().find(|(server, _)| *server == member.server_uuid);
-            found.map(|(_, its)| (*member, its)).ok_or_else(|| {
-                let message =
-                    format!("{} returned no information about partitions", inventory.name_of(member));
+        let replica = |node: &&'a Replica| {
+            let found = self.replicas.iter().find(|(server, _)| *server == node.server_uuid);
+            found.map(|(_, its)| (*node, its)).ok_or_else(|| {
+                let message = format!("{} returned no information about partitions", inventory.name_of(node));
                 Rule::B2.waits(ErrorCode::EndpointUnavailable, message)
             })
         };

@@ -1,6 +1,6 @@
 //! D-3..D-6 and E: what the distributed DDL queue says, as one type for every shape it can have.
 
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::sql::parse::{Statement, parse_logged, parse_statement};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::{CorrelationToken, ServerUuid};
@@ -26,9 +26,7 @@ pub struct QueueRow {
     pub port: Option<u16>,
     /// Raw status.
     pub status: Option<String>,
-    /// Exception code.
     pub exception_code: Option<i64>,
-    /// Exception text.
     pub exception_text: ExceptionText,
 }
 
@@ -68,10 +66,10 @@ pub fn host_result(status: Option<&str>, code: Option<i64>, text: ExceptionText)
     }
 }
 
-/// D-6: the terminal result of one entry on every member, as stored in the record.
+/// D-6: the terminal result of one entry on every replica, as stored in the record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Receipt {
-    /// Error code by member; 0 = success.
+    /// Error code by replica; 0 = success.
     pub codes: BTreeMap<ServerUuid, u32>,
     /// C-9: older epochs keep only the digest of their codes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -79,7 +77,7 @@ pub struct Receipt {
 }
 
 impl Receipt {
-    /// Whether every member finished without error.
+    /// Whether every replica finished without error.
     pub fn is_success(&self) -> bool {
         self.folded.is_none() && self.codes.values().all(|code| *code == 0)
     }
@@ -143,14 +141,14 @@ pub enum QueueView {
     InProgress {
         /// The entry.
         binding: Binding,
-        /// By member.
+        /// By replica.
         hosts: BTreeMap<ServerUuid, HostResult>,
     },
     /// E-2: finished everywhere.
     Terminal {
         /// The entry.
         binding: Binding,
-        /// By member.
+        /// By replica.
         receipt: Receipt,
     },
     /// Nothing can be said.
@@ -160,7 +158,6 @@ pub enum QueueView {
 /// What a dispatch is looked up by.
 #[derive(Debug, Clone, Copy)]
 pub struct Sought<'a> {
-    /// Its token.
     pub token: &'a CorrelationToken,
     /// What was sent.
     pub statement: &'a Statement,
@@ -175,16 +172,16 @@ pub fn view(rows: &[QueueRow], sought: Sought<'_>) -> QueueView {
     let own: Vec<&QueueRow> = rows.iter().filter(|row| row.token == sought.token.as_str()).collect();
     match bind(&own, sought) {
         Ok(binding) => {
-            let hosts: Vec<String> = sought.inventory.members.iter().map(Member::endpoint).collect();
+            let hosts: Vec<String> = sought.inventory.replicas.iter().map(Replica::endpoint).collect();
             aggregate(&own, binding, sought.inventory, &hosts)
         }
         Err(doubt) => QueueView::Unknown(doubt),
     }
 }
 
-/// J-4: an entry older than a Rebound keeps its own host set, and is judged on the hosts that are still members. A host
+/// J-4: an entry older than a Rebound keeps its own host set, and is judged on the hosts that are still replicas. A host
 /// that a new server took over counts: that server finds the entry in Keeper and runs it.
-pub fn view_of_survivors(rows: &[QueueRow], sought: Sought<'_>, hosts: &[String]) -> QueueView {
+pub(crate) fn view_of_survivors(rows: &[QueueRow], sought: Sought<'_>, hosts: &[String]) -> QueueView {
     let own: Vec<&QueueRow> = rows.iter().filter(|row| row.token == sought.token.as_str()).collect();
     match bind(&own, sought) {
         // P-6: such an entry has no hosts of its own. Whoever joins the database later starts from its result.
@@ -228,7 +225,7 @@ fn is_logged(own: &[&QueueRow], sought: Sought<'_>) -> bool {
         .all(|row| row.cluster.is_empty() && parse_logged(&row.query, ddl.database()).as_ref() == Some(ddl))
 }
 
-/// E-1, E-2. `expected` is the entry's host set; the inventory has the members that count.
+/// E-1, E-2. `expected` is the entry's host set; the inventory has the replicas that count.
 fn aggregate(own: &[&QueueRow], binding: Binding, inventory: &Inventory, expected: &[String]) -> QueueView {
     let mut seen = BTreeSet::new();
     let mut hosts = BTreeMap::new();
@@ -240,9 +237,9 @@ fn aggregate(own: &[&QueueRow], binding: Binding, inventory: &Inventory, expecte
         if !expected.contains(&endpoint) || !seen.insert(endpoint) {
             return QueueView::Unknown(QueueDoubt::Hosts);
         }
-        if let Some(member) = inventory.by_endpoint(host, port) {
+        if let Some(replica) = inventory.by_endpoint(host, port) {
             let result = host_result(row.status.as_deref(), row.exception_code, row.exception_text);
-            hosts.insert(member.server_uuid.clone(), result);
+            hosts.insert(replica.server_uuid.clone(), result);
         }
     }
     // Nobody left who could have run it proves nothing.

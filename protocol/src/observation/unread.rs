@@ -12,14 +12,14 @@ use std::cmp::Reverse;
 /// All that failed, as one finding with the heaviest first; none = all answered.
 pub fn read_failures(failures: &[(String, ReadFailure)]) -> Option<Finding> {
     let mut kinds: Vec<(ReadFailure, Vec<&str>)> = Vec::new();
-    for (member, failure) in failures {
+    for (replica, failure) in failures {
         match kinds.iter_mut().find(|(known, _)| known == failure) {
-            Some((_, members)) => members.push(member),
-            None => kinds.push((*failure, vec![member])),
+            Some((_, replicas)) => replicas.push(replica),
+            None => kinds.push((*failure, vec![replica])),
         }
     }
     let mut findings: Vec<Finding> =
-        kinds.into_iter().map(|(failure, members)| read_failure(&some_of(members), failure)).collect();
+        kinds.into_iter().map(|(failure, replicas)| read_failure(&some_of(replicas), failure)).collect();
     // What somebody must act on is not hidden behind what may pass.
     findings.sort_by_key(|finding| Reverse(finding.severity));
     let messages: Vec<&str> = findings.iter().map(|finding| finding.message.as_str()).collect();
@@ -27,12 +27,12 @@ pub fn read_failures(failures: &[(String, ReadFailure)]) -> Option<Finding> {
     Some(Finding::new(first.severity, first.code, first.rule, message).retelling(first))
 }
 
-fn some_of(mut members: Vec<&str>) -> String {
+fn some_of(mut replicas: Vec<&str>) -> String {
     const NAMED_MAX: usize = 8;
-    let more = members.len().saturating_sub(NAMED_MAX);
-    members.truncate(NAMED_MAX);
+    let more = replicas.len().saturating_sub(NAMED_MAX);
+    replicas.truncate(NAMED_MAX);
     let and = if more > 0 { format!(" and {more} more") } else { String::new() };
-    format!("{}{and}", members.join(", "))
+    format!("{}{and}", replicas.join(", "))
 }
 
 /// The public code of a failed read.
@@ -56,7 +56,7 @@ pub fn read_failure(endpoint: &str, failure: ReadFailure) -> Finding {
         ReadFailure::AccessDenied => {
             (Block, AccessDenied, Rule::B2, "the operator's user lacks a privilege; grant it on every replica".to_owned())
         }
-        ReadFailure::BetweenMembers => (
+        ReadFailure::BetweenReplicas => (
             Block,
             AccessDenied,
             Rule::B2,
@@ -134,7 +134,7 @@ pub fn read_failure(endpoint: &str, failure: ReadFailure) -> Finding {
 
 fn remedy(failure: ReadFailure) -> Option<&'static str> {
     match failure {
-        ReadFailure::BetweenMembers => Some(remedies::BETWEEN_MEMBERS),
+        ReadFailure::BetweenReplicas => Some(remedies::BETWEEN_REPLICAS),
         ReadFailure::Forbidden => Some(remedies::PROFILE),
         ReadFailure::SETTINGS_DROPPED => None,
         ReadFailure::Lacks(_) => Some(remedies::SERVER_LACKS),

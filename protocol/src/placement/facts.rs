@@ -8,7 +8,7 @@ use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Which tables to read, on each member at its own endpoint.
+/// Which tables to read, on each replica at its own endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CopiesAsk {
     /// Cluster name.
@@ -21,19 +21,18 @@ pub struct CopiesAsk {
     pub prefixes: Vec<String>,
 }
 
-/// What all members answered. The default has no answer, which proves nothing.
+/// What all replicas answered. The default has no answer, which proves nothing.
 #[derive(Debug, Clone, Default)]
 pub struct CopiesAnswer {
     /// Every answer.
-    pub members: Vec<MemberCopies>,
+    pub replicas: Vec<ReplicaCopies>,
     /// Endpoints that gave nothing, with why.
     pub failures: Vec<(String, ReadFailure)>,
 }
 
-/// What one member answered.
+/// What one replica answered.
 #[derive(Debug, Clone)]
-pub struct MemberCopies {
-    /// Who.
+pub struct ReplicaCopies {
     pub server_uuid: ServerUuid,
     /// Its own `system.clusters`.
     pub view: Vec<ClusterRow>,
@@ -49,12 +48,12 @@ pub struct MemberCopies {
     pub busy: bool,
 }
 
-impl MemberCopies {
+impl ReplicaCopies {
     pub(super) fn shard(&self) -> Option<u32> {
         self.view.iter().find(|row| row.is_local).map(|row| row.shard)
     }
 
-    /// A member with an `Atomic` database that has none of the tables.
+    /// A replica with an `Atomic` database that has none of the tables.
     pub fn empty(server_uuid: ServerUuid, view: Vec<ClusterRow>) -> Self {
         Self {
             server_uuid,
@@ -68,7 +67,7 @@ impl MemberCopies {
     }
 }
 
-/// One table on one member.
+/// One table on one replica.
 #[derive(Clone)]
 pub struct Found {
     /// What it is.

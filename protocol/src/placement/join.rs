@@ -1,8 +1,8 @@
-//! V-2: a wanted member gets a replica under a staging name, and the live name when that has filled.
+//! V-2: a wanted replica gets a replica under a staging name, and the live name when that has filled.
 
 use super::names::Role;
 use super::reclaim::activity;
-use super::survey::Replica;
+use super::survey::Surveyed;
 use super::{Found, Proofs, Round, Situation, Survey, blocked, definition};
 use crate::sql::local::Local;
 use crate::types::code::ErrorCode;
@@ -19,7 +19,7 @@ pub(super) struct Creation {
     pub(super) create: Local,
 }
 
-pub(super) fn advance(now: &Situation<'_>, replica: &Replica<'_>, proofs: &mut Proofs, round: &mut Round) {
+pub(super) fn advance(now: &Situation<'_>, replica: &Surveyed<'_>, proofs: &mut Proofs, round: &mut Round) {
     if let Some((name, found)) = replica.spares.first() {
         return fill(now, replica, (name, found), proofs, round);
     }
@@ -37,14 +37,14 @@ pub(super) fn advance(now: &Situation<'_>, replica: &Replica<'_>, proofs: &mut P
 /// A name is created only once: if the answer is lost, the next round has another.
 pub(super) fn create(
     survey: &Survey<'_>,
-    replica: &Replica<'_>,
+    replica: &Surveyed<'_>,
     unique: &str,
     all_answer: bool,
 ) -> Result<Creation, Finding> {
-    let (subject, at) = (survey.subject, survey.inventory.name_of(replica.member));
+    let (subject, at) = (survey.subject, survey.inventory.name_of(replica.listed));
     let cannot = |why: &str| blocked(Rule::V2, format!("{} cannot be added to {at}: {why}", subject.live()));
-    let Some(source) = survey.sources(replica.member.shard).first().copied() else {
-        let (database, table, shard) = (subject.database(), subject.live(), replica.member.shard);
+    let Some(source) = survey.sources(replica.listed.shard).first().copied() else {
+        let (database, table, shard) = (subject.database(), subject.live(), replica.listed.shard);
         if !all_answer {
             let message = format!("no replica of shard {shard} that has {database}.{table} responds");
             return Err(Rule::V2.waits(ErrorCode::EndpointUnavailable, message));
@@ -71,7 +71,7 @@ pub(super) fn create(
             "{name} is detached there, or was dropped without SYNC; attach it, or wait until the server has removed it"
         )));
     }
-    // A rebuilt server finds its predecessor's name in Keeper. It may also be that of a member that did not answer.
+    // A rebuilt server finds its predecessor's name in Keeper. It may also be that of a replica that did not answer.
     if !all_answer || !survey.unclaimed(source.found).contains(&(replica_name.as_str(), false)) {
         return Err(cannot(&format!(
             "Keeper lists a replica {replica_name} that may be in use; check the macros"
@@ -84,12 +84,12 @@ pub(super) fn create(
 /// The copy must have every part that another copy had when it was first seen, and must have synced just now.
 fn fill(
     now: &Situation<'_>,
-    replica: &Replica<'_>,
+    replica: &Surveyed<'_>,
     (name, found): (&str, &Found),
     proofs: &mut Proofs,
     round: &mut Round,
 ) {
-    let (subject, sources) = (now.survey.subject, now.survey.sources(replica.member.shard));
+    let (subject, sources) = (now.survey.subject, now.survey.sources(replica.listed.shard));
     let others = || sources.iter().map(|source| source.found).filter(|other| other.writable);
     let is_new = |name: &str| subject.role_of(name).is_some_and(|(role, _)| role == Role::Staging);
     let has_source = sources.iter().any(|source| source.found.writable && !is_new(source.name));
@@ -133,9 +133,9 @@ fn fill(
 }
 
 /// Inserts reach a holder as soon as it has the live name, and a view can be created there only after that.
-fn skips_no_view(now: &Situation<'_>, joining: &Replica<'_>) -> Result<(), Finding> {
+fn skips_no_view(now: &Situation<'_>, joining: &Surveyed<'_>) -> Result<(), Finding> {
     let live = now.survey.subject.table(now.survey.subject.live());
-    let shard = now.survey.replicas.iter().filter(|other| other.member.shard == joining.member.shard);
+    let shard = now.survey.replicas.iter().filter(|other| other.listed.shard == joining.listed.shard);
     for other in shard.filter(|other| other.live.is_some()) {
         if let Some((_, view)) = activity(now, other)?.triggers.iter().find(|(source, _)| *source == live) {
             let message = format!(

@@ -6,7 +6,6 @@
 mod aim;
 mod definition;
 mod facts;
-mod grants;
 mod join;
 mod names;
 pub mod new_server;
@@ -19,9 +18,8 @@ mod round;
 mod survey;
 mod verdict;
 
-pub use aim::{Goal, Wish};
-pub use facts::{CopiesAnswer, CopiesAsk, Found, MemberCopies};
-pub use grants::{Grant, grants};
+pub use aim::{Goal, Selection};
+pub use facts::{CopiesAnswer, CopiesAsk, Found, ReplicaCopies};
 pub use parts::{Part, Parts};
 pub use pins::keeps_pins;
 pub use planned::{Planned, Step};

@@ -1,7 +1,7 @@
 //! the statements that give a server a table which others have. ClickHouse's replication then fills it.
 
 use super::definition::{for_replica, for_shard};
-use super::{CopiesAnswer, CopiesAsk, Found, MemberCopies};
+use super::{CopiesAnswer, CopiesAsk, Found, ReplicaCopies};
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::types::identity::{Names, ServerUuid};
@@ -18,20 +18,20 @@ impl CopiesAsk {
 }
 
 /// The servers that lack a MergeTree table, which a server of their shard has, or else of another shard.
-pub fn lacking<'a>(name: &TableName, answer: &'a CopiesAnswer) -> Vec<(&'a MemberCopies, Remedy)> {
-    let having = || answer.members.iter().filter_map(|its| Some((its, its.tables.get(&name.table)?)));
-    let remedy = |to: &'a MemberCopies| {
+pub fn lacking<'a>(name: &TableName, answer: &'a CopiesAnswer) -> Vec<(&'a ReplicaCopies, Remedy)> {
+    let having = || answer.replicas.iter().filter_map(|its| Some((its, its.tables.get(&name.table)?)));
+    let remedy = |to: &'a ReplicaCopies| {
         let from = having().find(|(its, _)| its.shard() == to.shard()).or_else(|| having().next())?;
         Some((to, new_replica(name.clone(), from, to)))
     };
-    answer.members.iter().filter(|its| !its.tables.contains_key(&name.table)).filter_map(remedy).collect()
+    answer.replicas.iter().filter(|its| !its.tables.contains_key(&name.table)).filter_map(remedy).collect()
 }
 
 /// Creates a table with this name and the UUID of `found`. A replica that a former server has left in Keeper goes first.
 pub(super) fn new_replica(
     name: TableName,
-    (from, found): (&MemberCopies, &Found),
-    to: &MemberCopies,
+    (from, found): (&ReplicaCopies, &Found),
+    to: &ReplicaCopies,
 ) -> Remedy {
     let uuid = found.fact.identity().ok_or("its definition cannot be read")?.uuid.clone();
     if to.hidden.contains(&name.table) {
@@ -61,10 +61,10 @@ pub fn candidate_copies(
     answer: &CopiesAnswer,
     is_new: impl Fn(&ServerUuid) -> bool,
 ) -> Vec<(ServerUuid, Local)> {
-    let has_target = |its: &MemberCopies| its.tables.contains_key(&names.target);
-    let is_first = !answer.members.iter().any(has_target);
+    let has_target = |its: &ReplicaCopies| its.tables.contains_key(&names.target);
+    let is_first = !answer.replicas.iter().any(has_target);
     let candidate = TableName { database: names.database.clone(), table: names.candidate.clone() };
-    let is_ready = |to: &MemberCopies| {
+    let is_ready = |to: &ReplicaCopies| {
         answer.failures.is_empty() && is_new(&to.server_uuid) && (is_first || has_target(to))
     };
     let remedies = lacking(&candidate, answer).into_iter().filter(|(to, _)| is_ready(to));

@@ -4,8 +4,8 @@
 //! gets a name with the record's next version, and is swapped only in a pass that reads exactly that version.
 
 use super::new_server::new_replica;
-use super::{CopiesAnswer, Found, MemberCopies};
-use crate::record::Slot;
+use super::{CopiesAnswer, Found, ReplicaCopies};
+use crate::record::StoredRecord;
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::types::identity::{CANDIDATE_INFIX, RETIRED_INFIX, ServerUuid};
@@ -15,20 +15,24 @@ pub(crate) type Step = (ServerUuid, Result<Vec<Local>, &'static str>);
 
 /// The next step, if a replica needs one. The record is free. `joined` says when a new server came.
 pub(crate) fn next(
-    slot: &Slot,
+    stored: &StoredRecord,
     answer: &CopiesAnswer,
     joined: impl Fn(&ServerUuid) -> Option<u64>,
 ) -> Option<Step> {
-    answer.members.iter().find_map(|to| {
-        let shard = answer.members.iter().filter(|its| its.shard() == to.shard());
+    answer.replicas.iter().find_map(|to| {
+        let shard = answer.replicas.iter().filter(|its| its.shard() == to.shard());
         let eldest = shard.min_by_key(|its| joined(&its.server_uuid))?;
         let is_younger = joined(&eldest.server_uuid) < joined(&to.server_uuid);
-        Some((to.server_uuid.clone(), is_younger.then(|| step(slot, eldest, to))??))
+        Some((to.server_uuid.clone(), is_younger.then(|| step(stored, eldest, to))??))
     })
 }
 
-fn step(slot: &Slot, from: &MemberCopies, to: &MemberCopies) -> Option<Result<Vec<Local>, &'static str>> {
-    let names = &slot.record.payload.names;
+fn step(
+    stored: &StoredRecord,
+    from: &ReplicaCopies,
+    to: &ReplicaCopies,
+) -> Option<Result<Vec<Local>, &'static str>> {
+    let names = &stored.record.payload.names;
     let table = |name: &str| TableName { database: names.database.clone(), table: name.to_owned() };
     let joining = |version: u64| format!("{}{CANDIDATE_INFIX}joining_{version}", names.target);
     let live = from.tables.get(&names.target).filter(|live| live.replicates_with(live))?;
@@ -42,7 +46,7 @@ fn step(slot: &Slot, from: &MemberCopies, to: &MemberCopies) -> Option<Result<Ve
         Ok(aside) => aside,
         Err(why) => return Some(Err(why)),
     };
-    let (target, next) = (table(&names.target), table(&joining(slot.version + 1)));
+    let (target, next) = (table(&names.target), table(&joining(stored.version + 1)));
     Some(match (copy, aside) {
         (None, _) => new_replica(next, (from, live), to).and_then(|all| match <[_; 1]>::try_from(all) {
             Ok([(_, create)]) => Ok(vec![create]),
@@ -52,7 +56,7 @@ fn step(slot: &Slot, from: &MemberCopies, to: &MemberCopies) -> Option<Result<Ve
         }),
         (Some((_, copy)), _) if !has_data(copy, live) => Err("it is still fetching the live table"),
         (Some((name, _)), None) => Ok(vec![Local::Rename(vec![(table(name), target)])]),
-        (Some((name, _)), Some(aside)) if *name == joining(slot.version) => {
+        (Some((name, _)), Some(aside)) if *name == joining(stored.version) => {
             Ok(vec![Local::Exchange(target, table(name)), Local::Rename(vec![(table(name), table(&aside))])])
         }
         (Some((name, _)), Some(_)) => Ok(vec![Local::Rename(vec![(table(name), next)])]),
@@ -64,7 +68,7 @@ fn has_data(copy: &Found, live: &Found) -> bool {
 }
 
 /// Where the outdated table stays: under its retired name if the others retain it. It is never dropped here.
-fn name_for(own: &Found, from: &MemberCopies, target: &str) -> Result<String, &'static str> {
+fn name_for(own: &Found, from: &ReplicaCopies, target: &str) -> Result<String, &'static str> {
     const IN_USE: &str = "its target is not a table that the others have given up; exchange it yourself";
     let identity = own.fact.identity().filter(|it| it.is_replicated() && own.writable).ok_or(IN_USE)?;
     let retired = format!("{target}{RETIRED_INFIX}");
@@ -87,10 +91,10 @@ mod tests {
     type Tables<'a> = &'a [(&'a str, u8, i64, usize)];
 
     fn planned(version: u64, joined: [Option<u64>; 2], own: Tables<'_>) -> String {
-        let shape = real::Shape { members: 2, sharded: false, copied: false };
-        let member = |at: usize, tables: Tables<'_>| {
+        let shape = real::Shape { replicas: 2, sharded: false, copied: false };
+        let replica = |at: usize, tables: Tables<'_>| {
             let answer = real::answer(shape, at).unwrap();
-            let mut its = MemberCopies::empty(answer.server_uuid, answer.view);
+            let mut its = ReplicaCopies::empty(answer.server_uuid, answer.view);
             for (name, generation, rows, active) in tables {
                 let mut found = Found::new(real::fact(shape, Some(*generation), at), String::new());
                 found.writable = true;
@@ -100,7 +104,7 @@ mod tests {
             }
             its
         };
-        let members = vec![member(0, &[("t", 2, 3, 2), ("t__retired_a", 3, 1, 2)]), member(1, own)];
+        let replicas = vec![replica(0, &[("t", 2, 3, 2), ("t__retired_a", 3, 1, 2)]), replica(1, own)];
         let mut payload = Record::sample().payload;
         payload.names.target = "t".into();
         let (fence, phase) = (
@@ -114,7 +118,7 @@ mod tests {
             Local::Rename(pairs) => format!("{}>{}", pairs[0].0.table, pairs[0].1.table),
             other => format!("{other:?}"),
         };
-        match next(&Slot { record, version }, &CopiesAnswer { members, failures: vec![] }, joined) {
+        match next(&StoredRecord { record, version }, &CopiesAnswer { replicas, failures: vec![] }, joined) {
             None => String::new(),
             Some((_, Err(why))) => why.to_owned(),
             Some((_, Ok(all))) => all.iter().map(shown).collect::<Vec<_>>().join(" "),

@@ -1,6 +1,6 @@
 //! V-3: `Rebound` does not remove a replica to which a table is pinned.
 
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::record::Record;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -13,7 +13,7 @@ pub fn keeps_pins(record: &Record, inventory: &Inventory) -> Result<(), Finding>
     let open = record.open_transition().filter(|transition| transition.pinned);
     let wanted =
         open.into_iter().flat_map(|it| &it.wanted).filter_map(|it| record.payload.inventory.by_uuid(it));
-    let is_removed = |member: &&Member| inventory.successor(member).is_none();
+    let is_removed = |replica: &&Replica| inventory.successor(replica).is_none();
     let Some(removed) = held.chain(wanted).find(is_removed) else { return Ok(()) };
     let names = &record.payload.names;
     let message = format!(

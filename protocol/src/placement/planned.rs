@@ -3,7 +3,7 @@
 use super::names::Role;
 use super::reclaim::guarded_rename;
 use super::{Aim, Survey, join};
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
@@ -15,8 +15,7 @@ const UNIQUE: &str = "xxxxxxxxxx";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Planned {
     /// Where it runs.
-    pub member: Member,
-    /// What it does.
+    pub replica: Replica,
     pub step: Step,
     /// It is sent only by a reclaim (V-3).
     pub reclaims: bool,
@@ -39,34 +38,34 @@ pub(crate) fn planned(survey: &Survey<'_>, aim: &Aim) -> Result<Vec<Planned>, Fi
         survey.replicas.iter().partition(|its| aim.wanted.contains(its.server()));
     let mut all = Vec::new();
     let mut add =
-        |member: &Member, reclaims, step| all.push(Planned { member: member.clone(), step, reclaims });
+        |server: &Replica, reclaims, step| all.push(Planned { replica: server.clone(), step, reclaims });
     for replica in wanted.iter().filter(|replica| replica.live.is_none()) {
         let staging = match replica.spares.first() {
             Some((name, _)) => subject.table(name),
             None => {
                 let join::Creation { forget, create } = join::create(survey, replica, UNIQUE, true)?;
                 if let Some((source, forget)) = forget.and_then(|(at, it)| Some((survey.replica(&at)?, it))) {
-                    add(source.member, false, Step::Send(forget));
+                    add(source.listed, false, Step::Send(forget));
                 }
-                add(replica.member, false, Step::Send(create));
+                add(replica.listed, false, Step::Send(create));
                 subject.named(Role::Staging, UNIQUE)
             }
         };
-        add(replica.member, false, Step::Sync(staging.clone()));
-        add(replica.member, false, Step::Send(Local::Rename(vec![(staging, live())])));
+        add(replica.listed, false, Step::Sync(staging.clone()));
+        add(replica.listed, false, Step::Send(Local::Rename(vec![(staging, live())])));
     }
     for replica in others {
         let mut dropped: Vec<TableName> =
             replica.spares.iter().map(|(name, _)| subject.table(name)).collect();
         if replica.live.is_some() {
-            add(replica.member, true, Step::Send(Local::CreateGuard(subject.named(Role::Guard, UNIQUE))));
-            for holder in wanted.iter().filter(|holder| holder.member.shard == replica.member.shard) {
-                add(holder.member, true, Step::Sync(live()));
+            add(replica.listed, true, Step::Send(Local::CreateGuard(subject.named(Role::Guard, UNIQUE))));
+            for holder in wanted.iter().filter(|holder| holder.listed.shard == replica.listed.shard) {
+                add(holder.listed, true, Step::Sync(live()));
             }
-            add(replica.member, true, Step::Send(guarded_rename(subject, UNIQUE)));
+            add(replica.listed, true, Step::Send(guarded_rename(subject, UNIQUE)));
             dropped.extend([Role::Spent, Role::Surplus].map(|role| subject.named(role, UNIQUE)));
         }
-        dropped.into_iter().for_each(|table| add(replica.member, true, Step::Send(Local::DropSync(table))));
+        dropped.into_iter().for_each(|table| add(replica.listed, true, Step::Send(Local::DropSync(table))));
     }
     Ok(all)
 }

@@ -1,9 +1,9 @@
 //! V-3: a surplus replica loses the live name behind a guard, and is dropped when every holder has its data.
 
 use super::names::{Role, Subject};
-use super::survey::Replica;
+use super::survey::Surveyed;
 use super::{Found, Part, Proofs, Round, Situation, blocked};
-use crate::admission::activity::{MemberActivity, feeders};
+use crate::admission::activity::{ReplicaActivity, feeders};
 use crate::observation::unread::read_failures;
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
@@ -36,10 +36,10 @@ pub(super) fn guarded_rename(subject: &Subject, unique: &str) -> Local {
 }
 
 /// Works on taking the live name away. False if the replica has none, or must keep it.
-pub(super) fn take_name(now: &Situation<'_>, replica: &Replica<'_>, round: &mut Round) -> bool {
+pub(super) fn take_name(now: &Situation<'_>, replica: &Surveyed<'_>, round: &mut Round) -> bool {
     let Some(live) = replica.live else { return false };
     let subject = now.survey.subject;
-    let Some(holders) = now.holders(replica.member.shard) else { return false };
+    let Some(holders) = now.holders(replica.listed.shard) else { return false };
     let unneeded = no_view_needs(now, replica, &holders);
     if let Err(finding) = unneeded.and_then(|()| droppable(now, replica, (subject.live(), live), &holders)) {
         round.findings.push(finding);
@@ -66,8 +66,8 @@ pub(super) fn take_name(now: &Situation<'_>, replica: &Replica<'_>, round: &mut 
 /// the view.
 fn no_view_needs(
     now: &Situation<'_>,
-    replica: &Replica<'_>,
-    holders: &[(&Replica<'_>, &Found)],
+    replica: &Surveyed<'_>,
+    holders: &[(&Surveyed<'_>, &Found)],
 ) -> Result<(), Finding> {
     let (subject, its) = (now.survey.subject, activity(now, replica)?);
     let live = subject.table(subject.live());
@@ -95,7 +95,7 @@ fn no_view_needs(
 /// Works on dropping a spare copy.
 pub(super) fn dispose(
     now: &Situation<'_>,
-    replica: &Replica<'_>,
+    replica: &Surveyed<'_>,
     (name, found): (&str, &Found),
     proofs: &mut Proofs,
     round: &mut Round,
@@ -109,7 +109,7 @@ pub(super) fn dispose(
             return;
         }
     };
-    if let Some(holders) = now.holders(replica.member.shard) {
+    if let Some(holders) = now.holders(replica.listed.shard) {
         // A part that the copy itself no longer has was dropped or has expired.
         let lacks =
             |holder: &Found| owed.iter().any(|part| !holder.parts.covers(part) && found.parts.covers(part));
@@ -132,7 +132,7 @@ pub(super) fn dispose(
 /// Waits for every write on the server, whatever it names: a view or another table may pass its rows on.
 fn drain(
     now: &Situation<'_>,
-    replica: &Replica<'_>,
+    replica: &Surveyed<'_>,
     name: &str,
     earlier: Option<Proof>,
     round: &mut Round,
@@ -170,9 +170,9 @@ fn drain(
 /// B-2: a server that could not be read is never taken to be idle.
 pub(super) fn activity<'a>(
     now: &Situation<'a>,
-    replica: &Replica<'_>,
-) -> Result<&'a MemberActivity, Finding> {
-    now.activity.members.iter().find(|its| its.server_uuid == *replica.server()).ok_or_else(|| {
+    replica: &Surveyed<'_>,
+) -> Result<&'a ReplicaActivity, Finding> {
+    now.activity.replicas.iter().find(|its| its.server_uuid == *replica.server()).ok_or_else(|| {
         read_failures(&now.activity.failures).unwrap_or_else(|| {
             let message = format!("{} did not list its running inserts; retrying", now.name(replica));
             Rule::V3.waits(ErrorCode::EndpointUnavailable, message)
@@ -183,9 +183,9 @@ pub(super) fn activity<'a>(
 /// What block numbers cannot show: detached parts, and parts of a replica that Keeper no longer lists.
 fn droppable(
     now: &Situation<'_>,
-    replica: &Replica<'_>,
+    replica: &Surveyed<'_>,
     (name, found): (&str, &Found),
-    holders: &[(&Replica<'_>, &Found)],
+    holders: &[(&Surveyed<'_>, &Found)],
 ) -> Result<(), Finding> {
     if !found.writable {
         return Err(now.read_only(replica, name));
@@ -199,7 +199,7 @@ fn droppable(
     Err(blocked(Rule::V3, message))
 }
 
-fn sync_holders(now: &Situation<'_>, holders: &[(&Replica<'_>, &Found)], round: &mut Round) -> bool {
+fn sync_holders(now: &Situation<'_>, holders: &[(&Surveyed<'_>, &Found)], round: &mut Round) -> bool {
     let live = now.survey.subject.live();
     holders.iter().filter(|(holder, _)| !now.is_synced(holder, live, round)).count() == 0
 }

@@ -1,10 +1,10 @@
 //! V-2, V-3: what follows from one look at the replicas.
 
 use super::names::Role;
-use super::survey::Replica;
+use super::survey::Surveyed;
 use super::{Aim, Found, Part, Survey, join, reclaim};
 use crate::admission::activity::ActivityAnswer;
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::record::{Placement, Transition};
 use crate::sql::local::Local;
 use crate::types::code::ErrorCode;
@@ -50,11 +50,11 @@ pub(crate) struct Round {
     pub(crate) findings: Vec<Finding>,
     /// What ClickHouse is still doing.
     pub(crate) progress: Vec<String>,
-    /// V-2: every wanted member holds the table, and every involved one has answered.
+    /// V-2: every wanted replica holds the table, and every involved one has answered.
     pub(crate) finalized: bool,
     /// A new replica lacks parts that it is known to need.
     pub(crate) filling: bool,
-    /// A wanted member cannot get the table.
+    /// A wanted replica cannot get the table.
     pub(crate) hindered: bool,
     /// A surplus copy is on its way out.
     pub(super) reclaiming: bool,
@@ -81,7 +81,7 @@ impl<'a> Situation<'a> {
 
         let mut round = Round::default();
         let silent = self.silent();
-        round.findings.extend(silent.iter().map(|member| self.awaited(member)));
+        round.findings.extend(silent.iter().map(|node| self.awaited(node)));
         let holds =
             |server: &ServerUuid| survey.replica(server).is_some_and(|replica| replica.holds().is_some());
         round.finalized = silent.is_empty() && self.aim.wanted.iter().all(holds);
@@ -99,7 +99,7 @@ impl<'a> Situation<'a> {
         round
     }
 
-    fn advance(&self, replica: &Replica<'a>, proofs: &mut Proofs, round: &mut Round) {
+    fn advance(&self, replica: &Surveyed<'a>, proofs: &mut Proofs, round: &mut Round) {
         let is_wanted = self.aim.wanted.contains(replica.server());
         let leaves =
             !is_wanted && self.aim.reclaim && round.finalized && reclaim::take_name(self, replica, round);
@@ -122,29 +122,29 @@ impl<'a> Situation<'a> {
         }
     }
 
-    /// The involved members that did not answer.
-    pub(crate) fn silent(&self) -> Vec<&'a Member> {
-        let is_silent = |member: &&Member| {
-            self.transition.involved.contains(&member.server_uuid)
-                && !self.survey.answers(&member.server_uuid)
+    /// The involved replicas that did not answer.
+    pub(crate) fn silent(&self) -> Vec<&'a Replica> {
+        let is_silent = |replica: &&Replica| {
+            self.transition.involved.contains(&replica.server_uuid)
+                && !self.survey.answers(&replica.server_uuid)
         };
-        self.survey.inventory.members.iter().filter(is_silent).collect()
+        self.survey.inventory.replicas.iter().filter(is_silent).collect()
     }
 
-    fn awaited(&self, member: &Member) -> Finding {
-        let way_out = match self.aim.wanted.contains(&member.server_uuid) {
+    fn awaited(&self, replica: &Replica) -> Finding {
+        let way_out = match self.aim.wanted.contains(&replica.server_uuid) {
             true => "if it is gone for good, select other replicas with members",
             false => "if it is gone for good, apply a PlacementFinalized verdict",
         };
-        let message = format!("{} does not respond; {way_out}", self.survey.inventory.name_of(member));
+        let message = format!("{} does not respond; {way_out}", self.survey.inventory.name_of(replica));
         Rule::V2.waits(ErrorCode::EndpointUnavailable, message)
     }
 
     /// V-2: while Keeper lists a lost replica, the others wait for the parts that only it had.
     fn forget_lost(&self, round: &mut Round) {
         for lost in &self.transition.lost {
-            let Some(member) = self.survey.inventory.by_uuid(&lost.server) else { continue };
-            let Some(source) = self.survey.sources(member.shard).first().copied() else { continue };
+            let Some(replica) = self.survey.inventory.by_uuid(&lost.server) else { continue };
+            let Some(source) = self.survey.sources(replica.shard).first().copied() else { continue };
             for (name, active) in self.survey.unclaimed(source.found) {
                 let statement = Local::DropReplica(name.to_owned(), self.survey.subject.table(source.name));
                 let order = (source.facts.server_uuid.clone(), statement);
@@ -156,31 +156,31 @@ impl<'a> Situation<'a> {
         }
     }
 
-    /// The wanted members of a shard with their live tables. None unless there is one and all hold the table.
-    pub(super) fn holders(&self, shard: u32) -> Option<Vec<(&'a Replica<'a>, &'a Found)>> {
-        let members = self.survey.inventory.members.iter();
+    /// The wanted replicas of a shard with their live tables. None unless there is one and all hold the table.
+    pub(super) fn holders(&self, shard: u32) -> Option<Vec<(&'a Surveyed<'a>, &'a Found)>> {
+        let replicas = self.survey.inventory.replicas.iter();
         let wanted =
-            members.filter(|member| member.shard == shard && self.aim.wanted.contains(&member.server_uuid));
-        let holder = |member: &Member| {
-            let replica = self.survey.replica(&member.server_uuid)?;
+            replicas.filter(|server| server.shard == shard && self.aim.wanted.contains(&server.server_uuid));
+        let holder = |server: &Replica| {
+            let replica = self.survey.replica(&server.server_uuid)?;
             Some((replica, replica.holds()?))
         };
         wanted.map(holder).collect::<Option<Vec<_>>>().filter(|holders| !holders.is_empty())
     }
 
     /// Whether the table was synced just now. If not, that is asked for.
-    pub(super) fn is_synced(&self, replica: &Replica<'_>, name: &str, round: &mut Round) -> bool {
+    pub(super) fn is_synced(&self, replica: &Surveyed<'_>, name: &str, round: &mut Round) -> bool {
         let at = (replica.server().clone(), name.to_owned());
         let synced = self.synced.contains(&at);
         round.sync.extend((!synced).then_some(at));
         synced
     }
 
-    pub(super) fn name(&self, replica: &Replica<'_>) -> String {
-        self.survey.inventory.name_of(replica.member)
+    pub(super) fn name(&self, replica: &Surveyed<'_>) -> String {
+        self.survey.inventory.name_of(replica.listed)
     }
 
-    pub(super) fn read_only(&self, replica: &Replica<'_>, table: &str) -> Finding {
+    pub(super) fn read_only(&self, replica: &Surveyed<'_>, table: &str) -> Finding {
         let message = format!(
             "{table} on {} is read-only or has no Keeper session; if that lasts, restore the replica",
             self.name(replica)
@@ -192,10 +192,10 @@ impl<'a> Situation<'a> {
     pub(crate) fn departs_from(&self, stored: Option<&Placement>) -> bool {
         let inventory = self.survey.inventory;
         let holders =
-            stored.map_or_else(|| inventory.members.iter().collect(), |it| it.holders_in(inventory));
-        let is_surplus = |member: &&Member| !self.aim.wanted.contains(&member.server_uuid);
+            stored.map_or_else(|| inventory.replicas.iter().collect(), |it| it.holders_in(inventory));
+        let is_surplus = |replica: &&Replica| !self.aim.wanted.contains(&replica.server_uuid);
         self.survey.subject.candidate.is_none()
-            && (!holders.iter().map(|member| &member.server_uuid).eq(&self.aim.wanted)
+            && (!holders.iter().map(|replica| &replica.server_uuid).eq(&self.aim.wanted)
                 || stored.is_some_and(|it| it.pinned) != self.aim.pinned
                 || (self.aim.reclaim && self.silent().iter().any(is_surplus)))
     }
@@ -208,13 +208,13 @@ impl<'a> Situation<'a> {
 
     /// What a finalized round stores. A table that is on every replica needs no placement, unless it is pinned.
     pub(crate) fn placement(&self) -> Option<Placement> {
-        let members = || self.survey.inventory.members.iter().cloned();
-        let (holders, others): (Vec<Member>, Vec<Member>) =
-            members().partition(|member| self.aim.wanted.contains(&member.server_uuid));
+        let replicas = || self.survey.inventory.replicas.iter().cloned();
+        let (holders, others): (Vec<Replica>, Vec<Replica>) =
+            replicas().partition(|replica| self.aim.wanted.contains(&replica.server_uuid));
         if holders.is_empty() || (others.is_empty() && !self.aim.pinned) {
             return None;
         }
-        let surplus = others.into_iter().filter(|member| self.survey.serves(&member.server_uuid)).collect();
+        let surplus = others.into_iter().filter(|replica| self.survey.serves(&replica.server_uuid)).collect();
         Some(Placement { holders, surplus, pinned: self.aim.pinned })
     }
 }

@@ -1,20 +1,21 @@
 //! V-1: what the replicas' answers say about one table, and which tables cannot be placed.
 
 use super::names::{Role, Subject};
-use super::{CopiesAnswer, Found, MemberCopies};
+use super::{CopiesAnswer, Found, ReplicaCopies};
 use crate::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::sql::local::GUARD_ENGINE;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
 
-/// One member that answered.
+/// One replica that answered.
 #[derive(Debug)]
-pub(super) struct Replica<'a> {
-    pub(super) member: &'a Member,
-    pub(super) facts: &'a MemberCopies,
+pub(super) struct Surveyed<'a> {
+    /// Its row of the inventory.
+    pub(super) listed: &'a Replica,
+    pub(super) facts: &'a ReplicaCopies,
     pub(super) live: Option<&'a Found>,
     /// Copies under a staging or a surplus name. Nobody reads them.
     pub(super) spares: Vec<(&'a str, &'a Found)>,
@@ -23,9 +24,9 @@ pub(super) struct Replica<'a> {
     pub(super) spent: Vec<&'a str>,
 }
 
-impl<'a> Replica<'a> {
+impl<'a> Surveyed<'a> {
     pub(super) fn server(&self) -> &'a ServerUuid {
-        &self.member.server_uuid
+        &self.listed.server_uuid
     }
 
     /// The live table, if no statement that is still on its way can take it away. A RENAME that has used its guard may still
@@ -46,17 +47,17 @@ impl<'a> Replica<'a> {
 /// One copy of the table.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Source<'a> {
-    pub(super) facts: &'a MemberCopies,
+    pub(super) facts: &'a ReplicaCopies,
     pub(super) name: &'a str,
     pub(super) found: &'a Found,
 }
 
-/// The table on every member that answered.
+/// The table on every replica that answered.
 #[derive(Debug)]
 pub(crate) struct Survey<'a> {
     pub(crate) inventory: &'a Inventory,
     pub(crate) subject: &'a Subject,
-    pub(super) replicas: Vec<Replica<'a>>,
+    pub(super) replicas: Vec<Surveyed<'a>>,
 }
 
 impl<'a> Survey<'a> {
@@ -68,21 +69,21 @@ impl<'a> Survey<'a> {
         open: bool,
     ) -> Result<Self, Finding> {
         let mut survey = Self { inventory, subject, replicas: Vec::new() };
-        for member in &inventory.members {
-            if let Some(facts) = answer.members.iter().find(|its| its.server_uuid == member.server_uuid) {
-                let replica = survey.replica_of(member, facts)?;
+        for server in &inventory.replicas {
+            if let Some(facts) = answer.replicas.iter().find(|its| its.server_uuid == server.server_uuid) {
+                let replica = survey.replica_of(server, facts)?;
                 survey.replicas.push(replica);
             }
         }
-        for shard in survey.replicas.chunk_by_mut(|a, b| a.member.shard == b.member.shard) {
+        for shard in survey.replicas.chunk_by_mut(|a, b| a.listed.shard == b.listed.shard) {
             let spare = shard.iter().find_map(|replica| replica.spares.first()).map(|(_, found)| *found);
             let table = shard.iter().find_map(|replica| replica.live).or(spare.filter(|_| open));
             let is_copy = |found: &Found| table.is_some_and(|table| table.replicates_with(found));
             if let Some(other) = shard.iter().find(|replica| replica.live.is_some_and(|live| !is_copy(live)))
             {
-                let (table, member) = (subject.live(), inventory.name_of(other.member));
+                let (table, server) = (subject.live(), inventory.name_of(other.listed));
                 return Err(invalid(format!(
-                    "table: {table} on {member} has another Keeper path than on the other replicas of its shard; keep one of the two tables"
+                    "table: {table} on {server} has another Keeper path than on the other replicas of its shard; keep one of the two tables"
                 )));
             }
             // Whatever else has such a name is not ours to rename or drop.
@@ -91,8 +92,8 @@ impl<'a> Survey<'a> {
         Ok(survey)
     }
 
-    fn replica_of(&self, member: &'a Member, facts: &'a MemberCopies) -> Result<Replica<'a>, Finding> {
-        let at = self.inventory.name_of(member);
+    fn replica_of(&self, server: &'a Replica, facts: &'a ReplicaCopies) -> Result<Surveyed<'a>, Finding> {
+        let at = self.inventory.name_of(server);
         if let Some(engine) = facts.database_engine.as_deref().filter(|engine| *engine != "Atomic") {
             return Err(invalid(format!(
                 "database: {} has the engine {engine} on {at}; only tables of an Atomic database can be placed",
@@ -108,7 +109,8 @@ impl<'a> Survey<'a> {
         if let Some(why) = live.and_then(|live| unfit(&live.fact)) {
             return Err(invalid(format!("table: {} on {at} {why}", self.subject.live())));
         }
-        let mut replica = Replica { member, facts, live, spares: vec![], guards: vec![], spent: vec![] };
+        let mut replica =
+            Surveyed { listed: server, facts, live, spares: vec![], guards: vec![], spent: vec![] };
         for (name, found) in &facts.tables {
             let is_guard =
                 matches!(&found.fact, TableFact::Other(NotAGeneration::Engine(e)) if e == GUARD_ENGINE);
@@ -122,7 +124,7 @@ impl<'a> Survey<'a> {
         Ok(replica)
     }
 
-    pub(super) fn replica(&self, server: &ServerUuid) -> Option<&Replica<'a>> {
+    pub(super) fn replica(&self, server: &ServerUuid) -> Option<&Surveyed<'a>> {
         self.replicas.iter().find(|replica| replica.server() == server)
     }
 
@@ -134,32 +136,32 @@ impl<'a> Survey<'a> {
         self.replica(server).is_some_and(|replica| replica.live.is_some())
     }
 
-    /// Whether the member has a copy, under any name.
+    /// Whether the replica has a copy, under any name.
     pub(crate) fn has_copy(&self, server: &ServerUuid) -> bool {
         self.replica(server).is_some_and(|replica| replica.live.is_some() || !replica.spares.is_empty())
     }
 
-    /// Whether every member of the shard has answered, and none has a copy.
+    /// Whether every replica of the shard has answered, and none has a copy.
     pub(super) fn is_gone(&self, shard: u32) -> bool {
-        let mut members = self.inventory.members.iter().filter(|member| member.shard == shard);
-        members.all(|member| self.answers(&member.server_uuid) && !self.has_copy(&member.server_uuid))
+        let mut replicas = self.inventory.replicas.iter().filter(|replica| replica.shard == shard);
+        replicas.all(|replica| self.answers(&replica.server_uuid) && !self.has_copy(&replica.server_uuid))
     }
 
-    /// Whether the member has a copy or a guard.
+    /// Whether the replica has a copy or a guard.
     pub(crate) fn has_tables(&self, server: &ServerUuid) -> bool {
         self.replica(server).is_some_and(|replica| replica.live.is_some() || replica.has_leftovers())
     }
 
-    /// Whether any member has a table with a single-use name.
+    /// Whether any replica has a table with a single-use name.
     pub(crate) fn has_leftovers(&self) -> bool {
-        self.replicas.iter().any(Replica::has_leftovers)
+        self.replicas.iter().any(Surveyed::has_leftovers)
     }
 
     /// The copies in a shard, live ones first.
     pub(super) fn sources(&self, shard: u32) -> Vec<Source<'a>> {
         let live = self.subject.live();
         let mut all = Vec::new();
-        for replica in self.replicas.iter().filter(|replica| replica.member.shard == shard) {
+        for replica in self.replicas.iter().filter(|replica| replica.listed.shard == shard) {
             all.extend(replica.copies(live).map(|(name, found)| Source {
                 facts: replica.facts,
                 name,
@@ -170,7 +172,7 @@ impl<'a> Survey<'a> {
         all
     }
 
-    /// The replicas that Keeper lists for this table and that belong to no member that answered, and whether each is active.
+    /// The replicas that Keeper lists for this table and that belong to no replica that answered, and whether each is active.
     pub(super) fn unclaimed(&self, table: &'a Found) -> Vec<(&'a str, bool)> {
         let copies = self.replicas.iter().flat_map(|replica| replica.copies(self.subject.live()));
         let claimed: Vec<&str> = copies
@@ -181,20 +183,20 @@ impl<'a> Survey<'a> {
         listed.filter(|(name, _)| !claimed.contains(name)).collect()
     }
 
-    /// The member's live table, and any copy in its shard.
-    pub(crate) fn identities(&self, member: &Member) -> [Option<&'a GenerationIdentity>; 2] {
-        let own = self.replica(&member.server_uuid).and_then(|replica| replica.live);
-        let any = self.sources(member.shard).first().map(|source| source.found);
+    /// The replica's live table, and any copy in its shard.
+    pub(crate) fn identities(&self, server: &Replica) -> [Option<&'a GenerationIdentity>; 2] {
+        let own = self.replica(&server.server_uuid).and_then(|replica| replica.live);
+        let any = self.sources(server.shard).first().map(|source| source.found);
         [own, any].map(|found| found?.fact.identity())
     }
 
-    /// What the wanted members without the live table lack, each measured against its fullest source.
+    /// What the wanted replicas without the live table lack, each measured against its fullest source.
     pub(crate) fn bytes_to_fetch(&self, wanted: &[ServerUuid]) -> u64 {
         let joining = self.replicas.iter().filter(|its| its.live.is_none() && wanted.contains(its.server()));
         let nothing = super::Parts::default();
-        let lacks = |replica: &Replica<'a>| {
+        let lacks = |replica: &Surveyed<'a>| {
             let own = replica.spares.first().map_or(&nothing, |(_, found)| &found.parts);
-            let sources = self.sources(replica.member.shard);
+            let sources = self.sources(replica.listed.shard);
             sources.iter().map(|source| source.found.parts.bytes_missing_from(own)).max()
         };
         joining.filter_map(lacks).sum()

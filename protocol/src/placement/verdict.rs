@@ -1,27 +1,27 @@
 //! V-2: a `PlacementFinalized` verdict gives up the former holders that do not respond.
 
 use super::Survey;
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::record::{Lost, Transition};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
-/// The members that keep the transition open and are not wanted.
-fn absent<'a>(survey: &Survey<'a>, transition: &Transition) -> Vec<&'a Member> {
-    let is_absent = |member: &&Member| {
-        let server = &member.server_uuid;
+/// The replicas that keep the transition open and are not wanted.
+fn absent<'a>(survey: &Survey<'a>, transition: &Transition) -> Vec<&'a Replica> {
+    let is_absent = |replica: &&Replica| {
+        let server = &replica.server_uuid;
         transition.involved.contains(server) && !transition.wanted.contains(server) && !survey.answers(server)
     };
-    survey.inventory.members.iter().filter(is_absent).collect()
+    survey.inventory.replicas.iter().filter(is_absent).collect()
 }
 
 /// J-1: who is to hold the table, and who would be given up. None if nobody would.
 pub(crate) fn evidence(operation: Digest, survey: &Survey<'_>, transition: &Transition) -> Option<Digest> {
     let absent = absent(survey, transition);
     let start = Canonical::new("placement-evidence/v1").bytes(operation.bytes()).number(absent.len() as u64);
-    let servers = absent.iter().map(|member| &member.server_uuid).chain(&transition.wanted);
+    let servers = absent.iter().map(|replica| &replica.server_uuid).chain(&transition.wanted);
     (!absent.is_empty()).then(|| servers.fold(start, |digest, server| digest.text(server.as_str())).digest())
 }
 
@@ -34,9 +34,9 @@ pub(crate) fn give_up(survey: &Survey<'_>, transition: &Transition) -> Result<Tr
             format!("{} is to hold the table and does not respond", survey.inventory.name_of_server(server));
         return Err(Rule::V2.waits(ErrorCode::EndpointUnavailable, message));
     }
-    for member in &absent {
-        let name = survey.inventory.name_of(member);
-        let sources = survey.sources(member.shard);
+    for node in &absent {
+        let name = survey.inventory.name_of(node);
+        let sources = survey.sources(node.shard);
         let Some(source) = sources.first().filter(|it| it.name == survey.subject.live() && it.found.writable)
         else {
             let message = format!(
@@ -58,8 +58,8 @@ pub(crate) fn give_up(survey: &Survey<'_>, transition: &Transition) -> Result<Tr
             );
             return Err(Rule::V2.waits(ErrorCode::VerdictStale, message));
         }
-        next.involved.retain(|server| *server != member.server_uuid);
-        next.lost.push(Lost { server: member.server_uuid.clone(), replicas });
+        next.involved.retain(|server| *server != node.server_uuid);
+        next.lost.push(Lost { server: node.server_uuid.clone(), replicas });
     }
     Ok(next)
 }

@@ -6,7 +6,7 @@ use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
 /// Looks that a receipt keeps; the oldest go first.
-pub const HISTORY_MAX: usize = 100;
+pub(crate) const HISTORY_MAX: usize = 100;
 
 /// One version of the record, written or looked at.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -16,7 +16,6 @@ pub struct Look {
     pub at_ms: u64,
     /// `_version` of the record.
     pub version: u64,
-    /// Its phase.
     pub phase: Phase,
     /// F: what led to this version, or what was found at it.
     pub classification: Option<String>,

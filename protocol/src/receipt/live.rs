@@ -1,10 +1,10 @@
-//! A receipt against the cluster as it is: what Keeper says of the operation, and what the members serve.
+//! A receipt against the cluster as it is: what Keeper says of the operation, and what the replicas serve.
 
 use super::{Document, Flaw};
 use crate::observation::generation::TableFact;
 use crate::observation::inventory::Inventory;
-use crate::observation::members::MembersAnswer;
-use crate::record::{Ending, Recent, Slot};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Ending, Recent, StoredRecord};
 use crate::types::limits::RECENT_OPERATIONS_MAX;
 use crate::types::phase::Phase;
 
@@ -17,35 +17,35 @@ pub struct Live {
     pub drifted: Vec<Flaw>,
 }
 
-/// Compares. `slot`: of the receipt's target; none = Keeper has no such record.
-pub fn compare(document: &Document, slot: Option<&Slot>, members: &MembersAnswer) -> Live {
+/// Compares with the record of the receipt's target, which is none if Keeper lacks it.
+pub fn compare(document: &Document, stored: Option<&StoredRecord>, replicas: &ReplicasAnswer) -> Live {
     let mut live = Live::default();
-    match slot {
+    match stored {
         None => live.contradicted.push(Flaw::new("RecordMissing", "Keeper has no record of this target")),
-        Some(slot) if slot.record.operation == document.account.operation => {
-            own(document, slot, &mut live);
+        Some(stored) if stored.record.operation == document.account.operation => {
+            own(document, stored, &mut live);
         }
-        Some(slot) => listed(document, slot, &mut live),
+        Some(stored) => listed(document, stored, &mut live),
     }
     if document.account.phase == Phase::Completed {
-        served(document, slot, members, &mut live);
+        served(document, stored, replicas, &mut live);
     }
     live
 }
 
-/// The operation still holds the slot.
-fn own(document: &Document, slot: &Slot, live: &mut Live) {
+/// The operation still holds the record.
+fn own(document: &Document, stored: &StoredRecord, live: &mut Live) {
     let told = document.record_version;
-    if slot.version > told {
+    if stored.version > told {
         let message = format!(
             "the Keeper record is at version {}, but the receipt describes version {told}",
-            slot.version
+            stored.version
         );
         live.drifted.push(Flaw::new("RecordMovedOn", message));
-    } else if slot.record.account_digest() != document.account_digest {
-        let message = format!("version {} of the Keeper record does not match the receipt", slot.version);
+    } else if stored.record.account_digest() != document.account_digest {
+        let message = format!("version {} of the Keeper record does not match the receipt", stored.version);
         live.contradicted.push(Flaw::new("RecordDiffers", message));
-    } else if slot.version < told {
+    } else if stored.version < told {
         live.drifted.push(restored());
     }
 }
@@ -56,9 +56,9 @@ fn restored() -> Flaw {
     Flaw::new("RecordRestored", message)
 }
 
-/// Another operation holds the slot: its record lists the last ones.
-fn listed(document: &Document, slot: &Slot, live: &mut Live) {
-    let recent = &slot.record.payload.recent;
+/// Another operation holds the record, which lists the last ones.
+fn listed(document: &Document, stored: &StoredRecord, live: &mut Live) {
+    let recent = &stored.record.payload.recent;
     let operation = document.account.operation;
     let Some(at) = recent.iter().rposition(|r| r.operation == operation) else {
         let message = "another operation holds the Keeper record, and its history does not list this one";
@@ -79,8 +79,8 @@ fn listed(document: &Document, slot: &Slot, live: &mut Live) {
         live.drifted.push(restored());
     }
     let later = recent[at + 1..].iter().rfind(|r| r.ending == Ending::Completed);
-    let ended = slot.record.phase == Phase::Completed && !slot.record.is_move();
-    if let Some(operation) = if ended { Some(slot.record.operation) } else { later.map(|r| r.operation) } {
+    let ended = stored.record.phase == Phase::Completed && !stored.record.is_move();
+    if let Some(operation) = if ended { Some(stored.record.operation) } else { later.map(|r| r.operation) } {
         let message = format!("operation {} has published to this target since", operation.short());
         live.drifted.push(Flaw::new("Superseded", message));
     }
@@ -101,16 +101,16 @@ fn is_of(document: &Document, recent: &Recent) -> bool {
         && recent.receipt.is_none_or(|digest| digest == document.account_digest)
 }
 
-/// H-2: every member of the receipt still serves what was published.
-fn served(document: &Document, slot: Option<&Slot>, members: &MembersAnswer, live: &mut Live) {
+/// H-2: every replica of the receipt still serves what was published.
+fn served(document: &Document, stored: Option<&StoredRecord>, replicas: &ReplicasAnswer, live: &mut Live) {
     let account = &document.account;
-    let inventory = Inventory { cluster: account.names.cluster.clone(), members: account.members.clone() };
+    let inventory = Inventory { cluster: account.names.cluster.clone(), replicas: account.replicas.clone() };
     // V-4: a later placement may have taken the table from some of them.
-    let placement = slot.and_then(|slot| slot.record.extension.placement.as_ref());
+    let placement = stored.and_then(|stored| stored.record.extension.placement.as_ref());
     let former = placement.map(|placement| placement.others_in(&inventory)).unwrap_or_default();
-    for member in &former.holders(&inventory).members {
-        let desired = document.tables_of(&member.server_uuid).desired;
-        let answers = members.members.iter().find(|answer| answer.server_uuid == member.server_uuid);
+    for replica in &former.holders(&inventory).replicas {
+        let desired = document.tables_of(&replica.server_uuid).desired;
+        let answers = replicas.replicas.iter().find(|answer| answer.server_uuid == replica.server_uuid);
         let fact = answers.and_then(|answer| answer.tables.get(&account.names.target));
         let found = match fact {
             Some(fact) if fact.identity() == Some(&desired) => continue,
@@ -126,6 +126,6 @@ fn served(document: &Document, slot: Option<&Slot>, members: &MembersAnswer, liv
                 ("IdentityDrift", format!("has the table {}", identity.uuid))
             }
         };
-        live.drifted.push(Flaw::new(found.0, format!("{} {}", inventory.name_of(member), found.1)));
+        live.drifted.push(Flaw::new(found.0, format!("{} {}", inventory.name_of(replica), found.1)));
     }
 }

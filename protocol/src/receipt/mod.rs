@@ -16,14 +16,13 @@ pub use crate::record::account::{Account, Sent, account};
 pub(crate) use build::last_look;
 pub use build::{Scene, of};
 pub(crate) use history::words;
-pub use history::{HISTORY_MAX, Look, merged};
+pub use history::{Look, merged};
 pub use live::{Live, compare};
-pub use seen::{Identity, Observed, SeenMember};
+pub use seen::{Identity, Observed, SeenReplica};
 pub use set::{SetReceipt, verify_set};
 pub use verify::{Flaw, verify};
 
-use crate::record::account::{account_digest, digest_of};
-use crate::record::{Extension, MemberTables};
+use crate::record::{Extension, ReplicaTables, digests};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::ServerUuid;
 use crate::types::limits::VERDICTS_MAX;
@@ -33,7 +32,6 @@ use std::collections::BTreeMap;
 /// The newest schema of a [`Document`], whose reader refuses a newer one. Schema 1 is the same without `extension`.
 pub const SCHEMA_VERSION: u32 = 2;
 
-/// The document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Document {
@@ -43,19 +41,18 @@ pub struct Document {
     pub digest: Digest,
     /// Digest of `account` and `extension`, as it stands in the authority record.
     pub account_digest: Digest,
-    /// `_version` of that record.
     pub record_version: u64,
     /// Namespace and name of the PublicationCluster.
     pub publication_cluster: String,
     /// What the authority record says.
     pub account: Account,
-    /// What the last look at the members showed; none = nobody looked for this document.
+    /// What the last look at the replicas showed; none = nobody looked for this document.
     pub observed: Option<Observed>,
     /// Versions of the record that the operator wrote or judged, oldest first.
     pub history: Vec<Look>,
     /// Version of the operator that wrote this document.
     pub operator_version: String,
-    /// By member, as far as known.
+    /// By replica, as far as known.
     pub server_versions: BTreeMap<ServerUuid, String>,
     /// What the record holds beside the account.
     #[serde(default, skip_serializing_if = "Extension::is_empty")]
@@ -79,7 +76,7 @@ impl Document {
     #[must_use]
     pub fn sealed(mut self) -> Self {
         self.schema = self.schema_needed();
-        self.account_digest = account_digest(&self.account, &self.extension);
+        self.account_digest = digests::of_record(&self.account, &self.extension);
         self.digest = self.seal();
         self
     }
@@ -88,11 +85,11 @@ impl Document {
         if self.extension.is_empty() { 1 } else { SCHEMA_VERSION }
     }
 
-    /// P-3: the tables that one member was bound to.
-    pub fn tables_of(&self, server: &ServerUuid) -> MemberTables {
-        let Account { members, predecessor, desired, .. } = &self.account;
-        let first = || MemberTables { predecessor: predecessor.clone(), desired: desired.clone() };
-        self.extension.own(members, server).cloned().unwrap_or_else(first)
+    /// P-3: the tables that one replica was bound to.
+    pub fn tables_of(&self, server: &ServerUuid) -> ReplicaTables {
+        let Account { replicas, predecessor, desired, .. } = &self.account;
+        let first = || ReplicaTables { predecessor: predecessor.clone(), desired: desired.clone() };
+        self.extension.own(replicas, server).cloned().unwrap_or_else(first)
     }
 
     /// The digest of everything but itself. `account_digest` stands for the extension.
@@ -116,8 +113,8 @@ impl Document {
             .bytes(account_digest.bytes())
             .number(*record_version)
             .text(publication_cluster)
-            .bytes(account.digest().bytes())
-            .bytes(digest_of("receipt-more/v1", &more).bytes())
+            .bytes(digests::of_account(account).bytes())
+            .bytes(digests::of_json("receipt-more/v1", &more).bytes())
             .digest()
     }
 

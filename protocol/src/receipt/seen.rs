@@ -1,15 +1,15 @@
-//! What a receipt says of the members: their identities before and after.
+//! What a receipt says of the replicas: their identities before and after.
 
 use super::Document;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::MemberTables;
-use crate::strategy::exchange::replica::{Found, MemberState, Mismatch};
+use crate::record::ReplicaTables;
+use crate::strategy::exchange::replica::{Found, Mismatch, ReplicaState};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, ServerUuid, TableUuid};
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
-/// The last look at the members.
+/// The last look at the replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Observed {
@@ -17,21 +17,18 @@ pub struct Observed {
     pub at_ms: u64,
     /// `_version` of the record that was looked at; a later one means that the look led to it.
     pub version: u64,
-    /// F.
     pub classification: Option<String>,
     pub cause: Option<String>,
     pub evidence: Option<Digest>,
-    /// Every bound member.
-    pub members: Vec<SeenMember>,
+    /// Every bound replica.
+    #[serde(rename = "members")]
+    pub replicas: Vec<SeenReplica>,
 }
 
-/// One member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct SeenMember {
-    /// Which.
+pub struct SeenReplica {
     pub server_uuid: ServerUuid,
-    /// F.
     pub state: String,
     /// What the target was when the operation was bound; none = absent.
     pub before: Option<Identity>,
@@ -47,32 +44,30 @@ pub struct SeenMember {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Identity {
-    /// UUID of the table.
     pub uuid: TableUuid,
     /// digest of all five parts.
     pub digest: Digest,
 }
 
 impl Identity {
-    /// Of a generation.
     pub fn of(generation: &GenerationIdentity) -> Self {
         Self { uuid: generation.uuid.clone(), digest: generation.digest() }
     }
 }
 
-/// What the target is on a member in this state; `None` = not known.
-fn target_in(own: &MemberTables, state: &MemberState) -> Option<Identity> {
+/// What the target is on a replica in this state; `None` = not known.
+fn target_in(own: &ReplicaTables, state: &ReplicaState) -> Option<Identity> {
     match state {
-        MemberState::Pending => own.predecessor.as_ref().map(Identity::of),
-        MemberState::Committed | MemberState::Retired(_) | MemberState::Cleaned => {
+        ReplicaState::Pending => own.predecessor.as_ref().map(Identity::of),
+        ReplicaState::Committed | ReplicaState::Retired(_) | ReplicaState::Cleaned => {
             Some(Identity::of(&own.desired))
         }
-        MemberState::Unobserved | MemberState::Unknown(_) => None,
+        ReplicaState::Unobserved | ReplicaState::Unknown(_) => None,
     }
 }
 
-/// The state that COMPLETED proves of every member.
-pub(super) fn proved(document: &Document) -> MemberState {
+/// The state that COMPLETED proves of every replica.
+pub(super) fn proved(document: &Document) -> ReplicaState {
     let account = &document.account;
     let keeps = document.extension.retention.seconds.is_some() && !account.decided("Committed");
     match account
@@ -81,29 +76,29 @@ pub(super) fn proved(document: &Document) -> MemberState {
         .filter(|last| keeps && last.action == Action::Retire)
         .and_then(|last| last.to.clone())
     {
-        Some(name) => MemberState::Retired(name),
-        None => MemberState::proved(account.predecessor.is_some()),
+        Some(name) => ReplicaState::Retired(name),
+        None => ReplicaState::proved(account.predecessor.is_some()),
     }
 }
 
-pub(super) fn seen_member(document: &Document, server: &ServerUuid, state: &MemberState) -> SeenMember {
+pub(super) fn seen_replica(document: &Document, server: &ServerUuid, state: &ReplicaState) -> SeenReplica {
     let (account, own) = (&document.account, document.tables_of(server));
     // T-4: once partitions are replaced, the record binds the target as `desired`. It has been the target all along.
     let replaced = account.dispatches.first().is_some_and(|first| first.result.is_some())
         || account.phase == Phase::Completed;
     let before =
         if account.names.is_partial() && replaced { Some(&own.desired) } else { own.predecessor.as_ref() };
-    SeenMember {
+    SeenReplica {
         server_uuid: server.clone(),
         state: state.as_str().to_owned(),
         before: before.map(Identity::of),
         after: target_in(&own, state),
         retired_as: match state {
-            MemberState::Retired(name) => Some(name.clone()),
+            ReplicaState::Retired(name) => Some(name.clone()),
             _ => None,
         },
         mismatch: match state {
-            MemberState::Unknown(mismatch) => Some(mismatch_text(mismatch)),
+            ReplicaState::Unknown(mismatch) => Some(mismatch_text(mismatch)),
             _ => None,
         },
     }
@@ -114,19 +109,19 @@ fn mismatch_text(mismatch: &Mismatch) -> String {
 }
 
 /// The state that a document names; none = there is no such state.
-pub(super) fn state_of(member: &SeenMember) -> Option<MemberState> {
-    Some(match (member.state.as_str(), &member.retired_as, &member.mismatch) {
-        ("Pending", None, None) => MemberState::Pending,
-        ("Committed", None, None) => MemberState::Committed,
-        ("Cleaned", None, None) => MemberState::Cleaned,
-        ("Unobserved", None, None) => MemberState::Unobserved,
-        ("Retired", Some(name), None) => MemberState::Retired(name.clone()),
+pub(super) fn state_of(replica: &SeenReplica) -> Option<ReplicaState> {
+    Some(match (replica.state.as_str(), &replica.retired_as, &replica.mismatch) {
+        ("Pending", None, None) => ReplicaState::Pending,
+        ("Committed", None, None) => ReplicaState::Committed,
+        ("Cleaned", None, None) => ReplicaState::Cleaned,
+        ("Unobserved", None, None) => ReplicaState::Unobserved,
+        ("Retired", Some(name), None) => ReplicaState::Retired(name.clone()),
         ("Unknown", None, Some(text)) => {
             let (name, _) = text.rsplit_once(": ")?;
             let found =
                 [Found::Nothing, Found::Misplaced, Found::TextDrift, Found::Foreign, Found::NoGeneration];
             let mismatch = |found| Mismatch { name: name.to_owned(), found };
-            MemberState::Unknown(found.map(mismatch).into_iter().find(|m| mismatch_text(m) == *text)?)
+            ReplicaState::Unknown(found.map(mismatch).into_iter().find(|m| mismatch_text(m) == *text)?)
         }
         _ => return None,
     })

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 /// A binary that knows no sets reads up to schema 2, and asks for a newer binary.
 const SET_SCHEMA: u32 = 3;
 
-/// The receipt of a set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SetReceipt {
     /// Always 3.
@@ -90,7 +89,7 @@ pub fn verify_set(receipt: &SetReceipt) -> Vec<Flaw> {
     let sent =
         tables.iter().filter(|table| table.account.epoch > 0).map(|table| table.extension.set.as_deref());
     let attempts: Vec<_> = sent
-        .map(|set| set.and_then(|set| set.first.as_ref().or_else(|| set.commit.as_ref()?.slots.first())))
+        .map(|set| set.and_then(|set| set.first.as_ref().or_else(|| set.commit.as_ref()?.records.first())))
         .collect();
     let one = attempts.iter().all(|attempt| attempt.is_some() && Some(attempt) == attempts.first());
     unless(one, "CommitMissing", "statements were sent without one commit of the whole set (S-2)");

@@ -1,14 +1,14 @@
 //! Whether a receipt holds, from itself alone. It shows that a document was changed, or tells of something that the
 //! protocol cannot do; that Keeper says the same is another question.
 
-mod members;
 mod order;
 mod repair;
+mod replicas;
 mod steps;
 
 use super::Document;
 use crate::observation::inventory::Inventory;
-use crate::record::account::account_digest;
+use crate::record::digests;
 use crate::types::identity::Names;
 use std::fmt;
 
@@ -17,7 +17,6 @@ use std::fmt;
 pub struct Flaw {
     /// Stable name.
     pub name: &'static str,
-    /// For people.
     pub message: String,
 }
 
@@ -54,7 +53,7 @@ pub fn verify(document: &Document) -> Vec<Flaw> {
     steps::check(document, &mut flaws);
     repair::check(document, &mut flaws);
     order::check(document, &mut flaws);
-    members::check(document, &mut flaws);
+    replicas::check(document, &mut flaws);
     flaws.0
 }
 
@@ -63,7 +62,7 @@ fn seals(document: &Document, flaws: &mut Flaws) {
         "the receipt does not match its digest".into()
     });
     flaws.unless(
-        document.account_digest == account_digest(&document.account, &document.extension),
+        document.account_digest == digests::of_record(&document.account, &document.extension),
         "AccountDigestMismatch",
         || "`account` does not match `accountDigest`".into(),
     );
@@ -79,11 +78,11 @@ fn bound(document: &Document, flaws: &mut Flaws) {
     flaws.unless(valid.is_ok() || is_retained, "NamesInvalid", || {
         valid.err().map(|e| format!("{e} (A-8)")).unwrap_or_default()
     });
-    let inventory = Inventory { cluster: names.cluster.clone(), members: account.members.clone() };
+    let inventory = Inventory { cluster: names.cluster.clone(), replicas: account.replicas.clone() };
     let numbers: std::collections::BTreeSet<_> =
-        account.members.iter().map(|m| (m.shard, m.replica)).collect();
-    let servers: std::collections::BTreeSet<_> = account.members.iter().map(|m| &m.server_uuid).collect();
-    let count = account.members.len();
+        account.replicas.iter().map(|m| (m.shard, m.number)).collect();
+    let servers: std::collections::BTreeSet<_> = account.replicas.iter().map(|m| &m.server_uuid).collect();
+    let count = account.replicas.len();
     let whole = count >= 1 && numbers.len() == count && servers.len() == count;
     flaws.unless(whole && inventory.digest() == account.inventory_digest, "InventoryMismatch", || {
         "the replicas do not match the inventory digest (A-5, B-1)".into()
@@ -93,11 +92,11 @@ fn bound(document: &Document, flaws: &mut Flaws) {
     });
 }
 
-/// B-7, P-3: each member is bound to its own two tables, and no table is both old and new.
+/// B-7, P-3: each replica is bound to its own two tables, and no table is both old and new.
 fn tables(document: &Document, flaws: &mut Flaws) {
-    let (account, listed) = (&document.account, &document.extension.by_member);
+    let (account, listed) = (&document.account, &document.extension.by_replica);
     let complete = listed.first().is_none_or(|first| {
-        listed.len() == account.members.len()
+        listed.len() == account.replicas.len()
             && (&first.predecessor, &first.desired) == (&account.predecessor, &account.desired)
             && listed.iter().all(|own| own.predecessor.is_some() == first.predecessor.is_some())
     });
@@ -105,7 +104,8 @@ fn tables(document: &Document, flaws: &mut Flaws) {
         "`extension.byMember` does not give the tables of every replica, or contradicts `account` (P-3)"
             .into()
     });
-    let all: Vec<_> = account.members.iter().map(|member| document.tables_of(&member.server_uuid)).collect();
+    let all: Vec<_> =
+        account.replicas.iter().map(|replica| document.tables_of(&replica.server_uuid)).collect();
     let distinct = all
         .iter()
         .filter_map(|own| own.predecessor.as_ref())

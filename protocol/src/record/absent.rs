@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Absent {
-    pub(crate) members: Others,
+    #[serde(rename = "members")]
+    pub(crate) replicas: Others,
     /// UID of the `AllowUnreachable` verdict.
     pub(crate) verdict: String,
 }
@@ -22,8 +23,8 @@ impl Extension {
 impl Record {
     /// The record with only the replicas that admission saw. None if it saw all of them. It is never stored.
     pub(crate) fn without_absent(&self) -> Option<Self> {
-        let inventory = self.extension.absent.as_ref()?.members.holders(&self.payload.inventory);
-        let tables = inventory.members.iter().map(|it| self.tables_of(&it.server_uuid));
+        let inventory = self.extension.absent.as_ref()?.replicas.holders(&self.payload.inventory);
+        let tables = inventory.replicas.iter().map(|it| self.tables_of(&it.server_uuid));
         let tables = tables.collect();
         let mut record = self.clone();
         record.rebind(inventory, tables);

@@ -1,10 +1,11 @@
 //! The part of an audit receipt that comes from the Keeper record. Every write of the record stores its digest.
 
-use super::{Dispatch, Extension, Owner, Record, VerdictNote};
+use super::digests;
+use super::{Dispatch, Owner, Record, VerdictNote};
 use crate::observation::generation::GenerationIdentity;
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::observation::queue::{Binding, Receipt};
-use crate::types::canonical::{Canonical, Digest};
+use crate::types::canonical::Digest;
 use crate::types::identity::{Action, Names, RootId, RowExpectation};
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
@@ -14,11 +15,10 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Account {
     pub operation: Digest,
-    /// H.
     pub phase: Phase,
     /// Dispatches so far.
     pub epoch: u64,
-    /// Root of the facade.
+    /// Root of the control table.
     pub root: RootId,
     /// Cluster, database, target, candidate.
     pub names: Names,
@@ -30,9 +30,10 @@ pub struct Account {
     pub row_count: u64,
     pub plan_digest: Digest,
     pub inventory_digest: Digest,
-    /// The bound members.
-    pub members: Vec<Member>,
-    /// What the target was on the first member; none = absent.
+    /// The bound replicas.
+    #[serde(rename = "members")]
+    pub replicas: Vec<Replica>,
+    /// What the target was on the first replica; none = absent.
     pub predecessor: Option<GenerationIdentity>,
     /// What the target was to be there.
     pub desired: GenerationIdentity,
@@ -54,7 +55,6 @@ pub struct Account {
 pub struct Sent {
     /// Epoch of its CAS.
     pub epoch: u64,
-    /// What it does.
     pub action: Action,
     /// the token itself stays between record and queue.
     pub token_digest: Digest,
@@ -64,11 +64,11 @@ pub struct Sent {
     pub to: Option<String>,
     /// Wall clock of its CAS.
     pub at_ms: u64,
-    /// D-5: the statement timeout that it was sent under; none = an older operator did not keep it.
+    /// D-5: the statement timeout that it was sent under; a stored record may lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
     pub entry: Option<Binding>,
-    /// D-6: code by member, or their digest.
+    /// D-6: code by replica, or their digest.
     pub result: Option<Receipt>,
     /// J-3: its fence was ended by verdict.
     pub cleared: bool,
@@ -76,26 +76,10 @@ pub struct Sent {
     pub hosts: Option<Vec<String>>,
 }
 
-impl Account {
-    /// The digest of the account alone. The digest of a receipt covers it.
-    pub(crate) fn digest(&self) -> Digest {
-        digest_of("receipt-account/v1", self)
-    }
-}
-
-/// What a record and its receipt both hold. It depends on the order of the fields of both types.
-pub(crate) fn account_digest(account: &Account, extension: &Extension) -> Digest {
-    if extension.is_empty() {
-        account.digest()
-    } else {
-        digest_of("receipt-account/v2", &(account, extension))
-    }
-}
-
 impl Record {
     /// The digest of all that a receipt shows of this record.
     pub fn account_digest(&self) -> Digest {
-        account_digest(&account(self), &self.extension)
+        digests::of_record(&account(self), &self.extension)
     }
 
     /// What every CAS writes: the newest format (O-1), with the digest of its receipt.
@@ -120,7 +104,7 @@ pub fn account(record: &Record) -> Account {
         row_count: p.row_count,
         plan_digest: p.plan_digest,
         inventory_digest: p.inventory_digest,
-        members: p.inventory.members.clone(),
+        replicas: p.inventory.replicas.clone(),
         predecessor: p.predecessor.clone(),
         desired: p.desired.clone(),
         dispatches: p.dispatches.iter().map(sent).collect(),
@@ -147,9 +131,4 @@ fn sent(dispatch: &Dispatch) -> Sent {
         cleared: *cleared,
         hosts: hosts.clone(),
     }
-}
-
-/// Struct fields in order, maps sorted: one text for one value.
-pub(crate) fn digest_of<T: Serialize>(domain: &str, value: &T) -> Digest {
-    Canonical::new(domain).text(&serde_json::to_string(value).unwrap_or_default()).digest()
 }

@@ -35,7 +35,6 @@ pub enum CheckOutcome {
     NotRun,
 }
 
-/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CheckResult {

@@ -2,7 +2,7 @@
 //! The layouts are in `v1.rs` and `v2.rs`. A record is read in either, and every write moves it to format 2.
 
 use super::retention::{is_candidate_name, is_generation_name};
-use super::{Extension, Payload, RawRow, Record, Slot, VersionedRow, v1, v2};
+use super::{Extension, Payload, RawRow, Record, StoredRecord, VersionedRow, v1, v2};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, FenceToken};
 use crate::types::limits::{
@@ -71,7 +71,7 @@ fn is_oversized(payload: &str) -> bool {
             && !schema_of(payload).is_ok_and(|schema| schema > v1::SCHEMA.into()))
 }
 
-impl Slot {
+impl StoredRecord {
     pub(crate) fn decode(found: &VersionedRow) -> Result<Self, RecordError> {
         Ok(Self { record: Record::decode(&found.row)?, version: found.version })
     }
@@ -147,7 +147,7 @@ impl Record {
         {
             return Err(RecordError::Malformed("names"));
         }
-        if p.inventory.digest() != p.inventory_digest || p.inventory.members.is_empty() {
+        if p.inventory.digest() != p.inventory_digest || p.inventory.replicas.is_empty() {
             return Err(RecordError::Malformed("inventory"));
         }
         let epochs_match = p.dispatches.iter().map(|d| d.epoch).eq(1..=self.epoch);

@@ -1,24 +1,25 @@
-//! The parts of a record that only some operations have, and the tables that a record binds on each member.
+//! The parts of a record that only some operations have, and the tables that a record binds on each replica.
 
 use super::{Checked, Membership, Payload, Record, Repair, Retention};
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::sql::parse::Statement;
 use crate::types::canonical::Digest;
 use crate::types::identity::ServerUuid;
 use serde::{Deserialize, Serialize};
 
-/// It is empty for the plain swap of a table that is the same on every member.
+/// It is empty for the plain swap of a table that is the same on every replica.
 ///
 /// Audit receipts show it as it serialises, and their digests cover that. So a field is left out while it is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Extension {
-    /// Each member's tables, in the order of the inventory. The payload has those of the first member. Empty when every
-    /// member has the same.
+    /// Each replica's tables, in the order of the inventory. The payload has those of the first replica. Empty when every
+    /// replica has the same.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub by_member: Vec<MemberTables>,
+    #[serde(rename = "byMember")]
+    pub by_replica: Vec<ReplicaTables>,
     /// The rest of the cluster, if the inventory has only the holders of a placed table (V-4).
     #[serde(default, skip_serializing_if = "super::Others::is_empty")]
     pub others: super::Others,
@@ -77,18 +78,18 @@ pub(crate) struct Load {
     pub(crate) rebuild: Option<Digest>,
 }
 
-/// The two tables of an operation on one member.
+/// The two tables of an operation on one replica.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct MemberTables {
+pub struct ReplicaTables {
     /// What the target was; none = absent.
     pub predecessor: Option<GenerationIdentity>,
     /// What the target is to be.
     pub desired: GenerationIdentity,
 }
 
-impl MemberTables {
-    /// The member is in a shard that joined after the swap. Its target stays, and it has no old table (P-3).
+impl ReplicaTables {
+    /// The replica is in a shard that joined after the swap. Its target stays, and it has no old table (P-3).
     pub(crate) fn keeps_target(&self) -> bool {
         self.predecessor.as_ref() == Some(&self.desired)
     }
@@ -104,7 +105,7 @@ pub struct Retained {
     pub name: String,
     /// Wall clock after which it is dropped.
     pub until_ms: u64,
-    /// In the order of the inventory; none where the member does not have it.
+    /// In the order of the inventory; none where the replica does not have it.
     pub identities: Vec<Option<GenerationIdentity>>,
     /// The partitions that it holds, if it is a twin. Empty for a whole table (T-5).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -131,8 +132,8 @@ impl Extension {
         *self == Self::default()
     }
 
-    pub(crate) fn own(&self, members: &[Member], server: &ServerUuid) -> Option<&MemberTables> {
-        self.by_member.get(members.iter().position(|member| member.server_uuid == *server)?)
+    pub(crate) fn own(&self, replicas: &[Replica], server: &ServerUuid) -> Option<&ReplicaTables> {
+        self.by_replica.get(replicas.iter().position(|replica| replica.server_uuid == *server)?)
     }
 
     /// Puts the lists that outlive an inventory into the order of the next one. A server that is new has nothing.
@@ -143,49 +144,50 @@ impl Extension {
         let twin = self.partial.iter_mut().flat_map(|partial| &mut partial.twin);
         let twin = twin.map(|twin| &mut twin.identities).filter(|verified| !verified.is_empty());
         for identities in self.retained.iter_mut().map(|kept| &mut kept.identities).chain(twin) {
-            let of = |member: &Member| {
-                let at = from.members.iter().position(|old| old.server_uuid == member.server_uuid)?;
+            let of = |replica: &Replica| {
+                let at = from.replicas.iter().position(|old| old.server_uuid == replica.server_uuid)?;
                 identities.get(at)?.clone()
             };
-            let of_shard = |member: &Member| {
-                from.members.iter().filter(|old| is_placed && old.shard == member.shard).find_map(of)
+            let of_shard = |replica: &Replica| {
+                from.replicas.iter().filter(|old| is_placed && old.shard == replica.shard).find_map(of)
             };
-            *identities = to.members.iter().map(|member| of(member).or_else(|| of_shard(member))).collect();
+            *identities =
+                to.replicas.iter().map(|replica| of(replica).or_else(|| of_shard(replica))).collect();
         }
     }
 }
 
 impl Record {
-    /// Each member's tables, in the order of the inventory (P-3).
-    pub fn tables(&self) -> Vec<MemberTables> {
-        self.payload.inventory.members.iter().map(|member| self.tables_of(&member.server_uuid)).collect()
+    /// Each replica's tables, in the order of the inventory (P-3).
+    pub fn tables(&self) -> Vec<ReplicaTables> {
+        self.payload.inventory.replicas.iter().map(|replica| self.tables_of(&replica.server_uuid)).collect()
     }
 
-    /// One member's tables. A server that is no member is measured against the first member's (P-3).
-    pub fn tables_of(&self, server: &ServerUuid) -> MemberTables {
+    /// One replica's tables. A server that is no replica is measured against the first replica's (P-3).
+    pub fn tables_of(&self, server: &ServerUuid) -> ReplicaTables {
         let Payload { inventory, predecessor, desired, .. } = &self.payload;
-        let first = || MemberTables { predecessor: predecessor.clone(), desired: desired.clone() };
-        self.extension.own(&inventory.members, server).cloned().unwrap_or_else(first)
+        let first = || ReplicaTables { predecessor: predecessor.clone(), desired: desired.clone() };
+        self.extension.own(&inventory.replicas, server).cloned().unwrap_or_else(first)
     }
 
     /// The replica groups of the new table (P-1).
-    pub fn groups(&self) -> Vec<Vec<&Member>> {
+    pub fn groups(&self) -> Vec<Vec<&Replica>> {
         self.payload.inventory.groups(self.tables().iter().map(|tables| &tables.desired))
     }
 
-    /// The inventory, and the members that do not hold a placed table.
+    /// The inventory, and the replicas that do not hold a placed table.
     pub fn cluster(&self) -> Inventory {
         self.extension.whole(&self.payload.inventory)
     }
 
-    /// Binds each member of the inventory to its tables, in the one form that the record is read back in.
-    pub(crate) fn bind(&mut self, by_member: Vec<MemberTables>) {
-        if let Some(first) = by_member.first() {
+    /// Binds each replica of the inventory to its tables, in the one form that the record is read back in.
+    pub(crate) fn bind(&mut self, by_replica: Vec<ReplicaTables>) {
+        if let Some(first) = by_replica.first() {
             self.payload.predecessor.clone_from(&first.predecessor);
             self.payload.desired.clone_from(&first.desired);
         }
-        let differ = by_member.windows(2).any(|pair| pair[0] != pair[1]);
-        self.extension.by_member = if differ { by_member } else { Vec::new() };
+        let differ = by_replica.windows(2).any(|pair| pair[0] != pair[1]);
+        self.extension.by_replica = if differ { by_replica } else { Vec::new() };
     }
 
     /// What outlives this operation, for the next one and its inventory.
@@ -203,10 +205,10 @@ impl Record {
     }
 
     /// Replaces the inventory, and with it every list that is in its order.
-    pub(crate) fn rebind(&mut self, inventory: Inventory, by_member: Vec<MemberTables>) {
+    pub(crate) fn rebind(&mut self, inventory: Inventory, by_replica: Vec<ReplicaTables>) {
         self.extension.realign(&self.payload.inventory, &inventory);
         self.payload.inventory_digest = inventory.digest();
         self.payload.inventory = inventory;
-        self.bind(by_member);
+        self.bind(by_replica);
     }
 }

@@ -5,6 +5,7 @@ mod absent;
 pub mod account;
 mod checked;
 mod codec;
+pub(crate) mod digests;
 pub(crate) mod effect;
 mod extension;
 mod partial;
@@ -35,25 +36,23 @@ pub(crate) use absent::Absent;
 pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub(crate) use extension::Load;
-pub use extension::{Extension, MemberTables, Retained};
+pub use extension::{Extension, ReplicaTables, Retained};
 pub(crate) use partial::{Group, Mark, PartialStep};
 pub use partial::{Partial, Span, Twin};
 pub use placement::{Lost, Placement, Transition};
 pub use references::{Reference, References, Scanned};
 pub use repair::{Direction, Orderer, Repair, RepairAction, RepairStep};
 pub use retention::{Destination, Move, Retention};
-pub use set::{Commit, Membership, SetEnding, TakenSlot};
+pub use set::{Commit, Membership, SetEnding, TakenRecord};
 
 /// A control row as written, typed columns.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct RawRow {
     /// Primary key.
     pub target_key: String,
-    /// Operation holding the slot.
+    /// Operation holding the record.
     pub operation_id: String,
-    /// Its fence.
     pub fence_token: String,
-    /// Its phase.
     pub phase: String,
     /// Dispatches so far.
     pub dispatch_epoch: u64,
@@ -94,9 +93,7 @@ pub struct Owner {
 pub struct Dispatch {
     /// Epoch of its CAS.
     pub epoch: u64,
-    /// What it does.
     pub action: Action,
-    /// Its token.
     pub token: CorrelationToken,
     /// The table it moves or drops (publish: the candidate's name).
     pub from: String,
@@ -104,7 +101,7 @@ pub struct Dispatch {
     pub to: Option<String>,
     /// Wall clock of its CAS, for people.
     pub at_ms: u64,
-    /// D-5: the statement timeout that it was sent under; none = written before it was kept.
+    /// D-5: the statement timeout that it was sent under; a stored record may lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
     pub entry: Option<Binding>,
@@ -118,7 +115,7 @@ pub struct Dispatch {
 }
 
 impl Dispatch {
-    /// G-4: terminal on every member.
+    /// G-4: terminal on every replica.
     pub fn is_accounted(&self) -> bool {
         self.receipt.is_some()
     }
@@ -128,20 +125,17 @@ impl Dispatch {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Fence {
-    /// The name.
     pub name: String,
     /// Operation of the unaccounted dispatch.
     pub operation: Digest,
-    /// Its epoch.
     pub epoch: u64,
-    /// Its token.
     pub token: CorrelationToken,
     /// J-3: as in its [`Dispatch`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
 }
 
-/// How an operation of the slot ended.
+/// How an operation of the record ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Ending {
@@ -153,11 +147,10 @@ pub enum Ending {
     Abandoned,
 }
 
-/// One of the last operations of the slot.
+/// One of the last operations of the record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Recent {
-    /// The operation.
     pub operation: Digest,
     /// Its candidate's name.
     pub candidate: String,
@@ -182,7 +175,6 @@ pub struct Recent {
 pub struct VerdictNote {
     /// UID of the PublicationVerdict.
     pub uid: String,
-    /// Its decision.
     pub decision: String,
     /// The evidence that it named.
     pub evidence: Digest,
@@ -194,7 +186,6 @@ pub struct VerdictNote {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ErrorNote {
-    /// The code.
     pub code: String,
 }
 
@@ -205,7 +196,7 @@ pub struct Payload {
     pub schema: u32,
     /// Who asked.
     pub owner: Owner,
-    /// Root of the facade.
+    /// Root of the control table.
     pub root: RootId,
     /// Cluster, database, target, candidate.
     pub names: Names,
@@ -215,7 +206,7 @@ pub struct Payload {
     pub row_count: u64,
     pub plan_digest: Digest,
     pub inventory_digest: Digest,
-    /// The members bound by PREPARED.
+    /// The replicas bound by PREPARED.
     pub inventory: Inventory,
     /// What the target was; none = absent.
     pub predecessor: Option<GenerationIdentity>,
@@ -223,13 +214,13 @@ pub struct Payload {
     pub desired: GenerationIdentity,
     /// Every dispatch, oldest first.
     pub dispatches: Vec<Dispatch>,
-    /// Inherited by later operations of the slot, ended only by verdict.
+    /// Inherited by later operations of the record, ended only by verdict.
     pub fenced: Vec<Fence>,
     /// Oldest first.
     pub recent: Vec<Recent>,
     /// Verdicts on this operation.
     pub verdicts: Vec<VerdictNote>,
-    /// J-1: UIDs of the last verdicts that took effect before this operation took the slot, oldest first.
+    /// J-1: UIDs of the last verdicts that took effect before this operation took the record, oldest first.
     pub earlier_verdicts: Vec<String>,
     /// When PREPARED was written.
     pub prepared_ms: u64,
@@ -237,18 +228,16 @@ pub struct Payload {
     pub updated_ms: u64,
     /// Last error.
     pub error: Option<ErrorNote>,
-    /// Digest of the receipt's account of this record ([`crate::receipt`]); none = written before there were receipts.
+    /// Digest of the receipt's account of this record ([`crate::receipt`]); a stored record may lack it.
     pub receipt: Option<Digest>,
 }
 
 /// A decoded record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Record {
-    /// The operation that holds the slot.
+    /// The operation that holds the record.
     pub operation: Digest,
-    /// Its fence.
     pub fence: FenceToken,
-    /// Its phase.
     pub phase: Phase,
     /// Its dispatches so far.
     pub epoch: u64,
@@ -260,8 +249,7 @@ pub struct Record {
 
 /// A record with the version it was read at.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Slot {
-    /// The record.
+pub struct StoredRecord {
     pub record: Record,
     pub version: u64,
 }
@@ -279,7 +267,7 @@ impl Record {
     }
 
     /// Tokens of dispatches without a stored receipt: what a queue scan asks for.
-    pub fn open_tokens(&self) -> Vec<CorrelationToken> {
+    pub(crate) fn open_tokens(&self) -> Vec<CorrelationToken> {
         self.payload.dispatches.iter().filter(|d| !d.is_accounted()).map(|d| d.token.clone()).collect()
     }
 
@@ -311,7 +299,7 @@ impl Record {
         self.payload.fenced.iter().cloned().chain(own).collect()
     }
 
-    /// J-1: the UIDs that the next operation of the slot inherits: whoever gave a verdict whose status write was lost
+    /// J-1: the UIDs that the next operation of the record inherits: whoever gave a verdict whose status write was lost
     /// must not be told that it was refused.
     pub fn settled_verdicts(&self) -> Vec<String> {
         let own = self.payload.verdicts.iter().map(|note| &note.uid);
@@ -321,7 +309,7 @@ impl Record {
         all
     }
 
-    /// The list that the next operation of the slot inherits.
+    /// The list that the next operation of the record inherits.
     pub fn recent_with_self(&self, version: u64) -> Vec<Recent> {
         let Some(ending) = self.ending() else { return self.payload.recent.clone() };
         // One place for an operation: its own releases must not push spent names out of the list.

@@ -4,7 +4,7 @@
 //! other way round: the target stays, and the source is what the cleanup of section G drops.
 
 use super::retention::{is_candidate_name, is_retired_name};
-use super::{MemberTables, Payload, Record, RecordError, Retained};
+use super::{Payload, Record, RecordError, ReplicaTables, Retained};
 use crate::observation::generation::GenerationIdentity;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, TableUuid};
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 const MARK_BYTES_MAX: usize = 80;
 /// The nonce, the error, and the name in the stage without the target's.
 const STEP_BYTES_MAX: usize = 200;
-/// The twin's identity on one member, without its Keeper path.
+/// The twin's identity on one replica, without its Keeper path.
 const TWIN_BYTES_MAX: usize = 400;
 
 /// The partitions of an operation, and how far it is.
@@ -73,7 +73,7 @@ pub(crate) enum PartialStep {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Group {
-    /// Of its first member.
+    /// Of its first replica.
     pub(crate) shard: u32,
     /// The content version of the source when it was admitted (T-3).
     pub(crate) source: Digest,
@@ -136,7 +136,7 @@ impl Partial {
         let twin = TWIN_BYTES_MAX + payload.desired.zookeeper_path.len();
         let list: usize = self.partitions.iter().map(|id| id.len() + 3).sum();
         let step = STEP_BYTES_MAX + payload.names.target.len();
-        step + marks + self.retain_seconds.map_or(0, |_| list + twin * (payload.inventory.members.len() + 2))
+        step + marks + self.retain_seconds.map_or(0, |_| list + twin * (payload.inventory.replicas.len() + 2))
     }
 }
 
@@ -147,7 +147,7 @@ impl Record {
     }
 
     /// The candidate name of the manifest. T-4 may have given the table another one since.
-    pub fn first_candidate(&self) -> &str {
+    pub(crate) fn first_candidate(&self) -> &str {
         let publish = self.payload.dispatches.first().filter(|first| first.action == Action::Publish);
         publish.map_or(&self.payload.names.candidate, |publish| &publish.from)
     }
@@ -157,7 +157,7 @@ impl Record {
     /// Binds the target as the table that stays, and the source as the table to drop.
     pub(crate) fn turn(&mut self) {
         let turned = self.tables().into_iter().map(|own| match own.predecessor {
-            Some(target) => MemberTables { predecessor: Some(own.desired), desired: target },
+            Some(target) => ReplicaTables { predecessor: Some(own.desired), desired: target },
             None => own,
         });
         self.bind(turned.collect());

@@ -1,15 +1,15 @@
-//! V-4: what the rules of a record see of the members that do not hold its target.
+//! V-4: what the rules of a record see of the replicas that do not hold its target.
 
 use super::{Extension, Placement, Record};
 use crate::observation::inventory::Inventory;
-use crate::observation::members::MembersAnswer;
 use crate::observation::others::Others;
+use crate::observation::replicas::ReplicasAnswer;
 
 impl Placement {
-    /// The members of the cluster that should not have the table.
+    /// The replicas of the cluster that should not have the table.
     pub fn others_in(&self, cluster: &Inventory) -> Others {
         let serving = self.serving_in(cluster);
-        Others::of(cluster, |server| serving.iter().any(|member| member.server_uuid == *server))
+        Others::of(cluster, |server| serving.iter().any(|replica| replica.server_uuid == *server))
     }
 }
 
@@ -21,8 +21,8 @@ impl Extension {
 }
 
 impl Record {
-    /// Turns the members' answer into the one that the record's rules judge. Nothing changes without a placement.
-    pub(crate) fn narrow(&self, answer: &mut MembersAnswer) {
+    /// Turns the replicas' answer into the one that the record's rules judge. Nothing changes without a placement.
+    pub(crate) fn narrow(&self, answer: &mut ReplicasAnswer) {
         let payload = &self.payload;
         match &self.extension.placement {
             _ if self.open_transition().is_some() => {}

@@ -4,7 +4,7 @@
 //! publishes nothing and ends in COMPLETED. Its statements go to single servers, so it has no dispatches.
 
 use super::{Record, RecordError};
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::types::canonical::Digest;
 use crate::types::identity::ServerUuid;
 use crate::types::phase::Phase;
@@ -15,10 +15,10 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Placement {
     /// The replicas that must have the table, as they were when the placement was finalized.
-    pub holders: Vec<Member>,
+    pub holders: Vec<Replica>,
     /// Other replicas that still have the table. They keep serving it until they are reclaimed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub surplus: Vec<Member>,
+    pub surplus: Vec<Replica>,
     /// V-3: the holders were named, so `Rebound` must not remove one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pinned: bool,
@@ -52,44 +52,43 @@ pub struct Transition {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Lost {
-    /// Which.
     pub server: ServerUuid,
-    /// The inactive replicas that Keeper listed for its shard, and that no other member had.
+    /// The inactive replicas that Keeper listed for its shard, and that no other replica had.
     pub replicas: Vec<String>,
 }
 
 impl Placement {
     /// A placement on these replicas.
-    pub fn new(holders: Vec<Member>, surplus: Vec<Member>, pinned: bool) -> Self {
+    pub fn new(holders: Vec<Replica>, surplus: Vec<Replica>, pinned: bool) -> Self {
         Self { holders, surplus, pinned }
     }
 
     /// The holders among today's replicas. A server that was rebuilt under a holder's host and port counts as that holder.
-    pub fn holders_in<'a>(&self, inventory: &'a Inventory) -> Vec<&'a Member> {
+    pub(crate) fn holders_in<'a>(&self, inventory: &'a Inventory) -> Vec<&'a Replica> {
         let holds =
-            |member: &&Member| self.holders.iter().any(|old| inventory.successor(old) == Some(member));
-        inventory.members.iter().filter(holds).collect()
+            |replica: &&Replica| self.holders.iter().any(|old| inventory.successor(old) == Some(replica));
+        inventory.replicas.iter().filter(holds).collect()
     }
 
     /// The replicas that should have the live table now: the holders, and the surplus that is not reclaimed yet.
-    pub fn serving_in<'a>(&self, inventory: &'a Inventory) -> Vec<&'a Member> {
+    pub(crate) fn serving_in<'a>(&self, inventory: &'a Inventory) -> Vec<&'a Replica> {
         let holders = self.holders_in(inventory);
         let is_surplus =
-            |member: &Member| self.surplus.iter().any(|old| old.server_uuid == member.server_uuid);
-        inventory.members.iter().filter(|member| holders.contains(member) || is_surplus(member)).collect()
+            |replica: &Replica| self.surplus.iter().any(|old| old.server_uuid == replica.server_uuid);
+        inventory.replicas.iter().filter(|replica| holders.contains(replica) || is_surplus(replica)).collect()
     }
 }
 
 impl Inventory {
-    /// The member that is this former one: the same server, or else the one at its host and port.
-    pub(crate) fn successor(&self, old: &Member) -> Option<&Member> {
+    /// The replica that is this former one: the same server, or else the one at its host and port.
+    pub(crate) fn successor(&self, old: &Replica) -> Option<&Replica> {
         self.by_uuid(&old.server_uuid).or_else(|| self.by_endpoint(&old.host, old.port))
     }
 }
 
 impl Record {
     /// Whether the operation is a transition. Every other move has an old table.
-    pub fn is_transition(&self) -> bool {
+    pub(crate) fn is_transition(&self) -> bool {
         self.is_move() && self.payload.predecessor.is_none()
     }
 

@@ -78,7 +78,7 @@ impl References {
 
 impl Record {
     /// The references that the next operation inherits. A declaration takes effect when its publication completes.
-    pub fn references_after(&self) -> References {
+    pub(crate) fn references_after(&self) -> References {
         let own = &self.extension.references;
         let standing = if self.phase == Phase::Completed { own.wanted() } else { &own.standing };
         References { standing: standing.to_vec(), children: own.children.clone(), ..References::default() }

@@ -1,6 +1,6 @@
 //! Q: what a record says about the repair of its swap.
 //!
-//! Each member has one table beside the target. A repair moves that table along a chain of fresh names, and never back. The last
+//! Each replica has one table beside the target. A repair moves that table along a chain of fresh names, and never back. The last
 //! name of the chain, its *home*, is one that no statement uses as a source, so a table that has arrived there stays.
 
 use super::retention::is_retired_name;
@@ -58,13 +58,12 @@ pub enum RepairAction {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RepairStep {
-    /// What it does.
     pub action: RepairAction,
     /// The name that it uses up; none for a guard.
     pub from: Option<String>,
     /// The name that it gives.
     pub to: String,
-    /// Shard and replica number of the members that needed it.
+    /// Shard and replica number of the replicas that needed it.
     pub replicas: Vec<(u32, u32)>,
     /// Wall clock of its CAS.
     pub at_ms: u64,
@@ -88,7 +87,7 @@ pub struct Repair {
     pub earlier_steps: usize,
     /// Oldest first.
     pub steps: Vec<RepairStep>,
-    /// wall clock of the CAS that followed a read of every member with the right target and no used name.
+    /// wall clock of the CAS that followed a read of every replica with the right target and no used name.
     pub proved_ms: Option<u64>,
 }
 
@@ -124,12 +123,12 @@ impl Repair {
         self.fresh_names().last()
     }
 
-    /// Whether every member was proved to serve the new table.
+    /// Whether every replica was proved to serve the new table.
     pub fn is_finished(&self) -> bool {
         self.direction == Direction::Finish && self.proved_ms.is_some()
     }
 
-    /// Whether no member was proved to serve it.
+    /// Whether no replica was proved to serve it.
     pub fn is_reverted(&self) -> bool {
         self.direction == Direction::Revert && self.proved_ms.is_some()
     }

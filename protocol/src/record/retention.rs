@@ -41,7 +41,6 @@ pub struct Move {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Destination {
-    /// It is dropped.
     Dropped,
     /// It stays under a fresh retired name.
     Retired,
@@ -74,9 +73,9 @@ impl Extension {
 }
 
 impl Retained {
-    /// Whether `found` is this generation, on a member that had `recorded`. The printed definition may have changed since.
+    /// Whether `found` is this generation, on a replica that had `recorded`. The printed definition may have changed since.
     ///
-    /// A member that joined later has no recorded identity, or after a Rebound another member's. Its table counts if it is a
+    /// A replica that joined later has no recorded identity, or after a Rebound another replica's. Its table counts if it is a
     /// replica of the generation, or an installer's copy with its UUID.
     pub(crate) fn is(&self, recorded: Option<&GenerationIdentity>, found: &GenerationIdentity) -> bool {
         let replicates = |other: &GenerationIdentity| other.replicates_with(found);

@@ -5,7 +5,7 @@
 use super::{Approval, Record, RecordError, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::types::canonical::{Canonical, Digest};
-use crate::types::limits::{SET_SLOTS_MAX, VERDICTS_MAX};
+use crate::types::limits::{SET_RECORDS_MAX, VERDICTS_MAX};
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +23,7 @@ pub struct Membership {
     pub guest: bool,
     /// S-1: the first record, as this attempt took it; none = this is the first record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub first: Option<TakenSlot>,
+    pub first: Option<TakenRecord>,
     /// S-2: only in the first record. An attempt whose first record is released without it has aborted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<Commit>,
@@ -32,12 +32,10 @@ pub struct Membership {
 /// A record as an attempt took it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct TakenSlot {
-    /// Its target.
+pub struct TakenRecord {
     pub target: TableName,
     /// Digest of its fence token. Audit receipts show this field, and never a token.
     pub fence: Digest,
-    /// Its `_version`.
     pub version: u64,
     /// As [`Membership::guest`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -49,7 +47,8 @@ pub struct TakenSlot {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Commit {
     /// Every record of the attempt, beginning with the first.
-    pub slots: Vec<TakenSlot>,
+    #[serde(rename = "slots")]
+    pub records: Vec<TakenRecord>,
     /// the approval of the whole set, if one was needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<Approval>,
@@ -70,7 +69,7 @@ pub enum SetEnding {
 
 impl Membership {
     /// The id of the set that has these operations, in any order.
-    pub fn id_of(operations: impl IntoIterator<Item = Digest>) -> Digest {
+    pub(crate) fn id_of(operations: impl IntoIterator<Item = Digest>) -> Digest {
         let mut all = Vec::from_iter(operations);
         all.sort();
         all.iter().fold(Canonical::new("set/v1"), |set, operation| set.bytes(operation.bytes())).digest()
@@ -83,7 +82,7 @@ impl Membership {
 
     /// C-9: the most that the first record can come to hold, in a set of these tables.
     pub(crate) fn at_most(&self, tables: &[TableName]) -> Self {
-        let slot = |target: &TableName| TakenSlot {
+        let stored = |target: &TableName| TakenRecord {
             target: target.clone(),
             fence: self.id,
             version: u64::MAX,
@@ -93,7 +92,7 @@ impl Membership {
         let note =
             VerdictNote { uid: uid.clone(), decision: REVERT.into(), evidence: self.id, at_ms: u64::MAX };
         let commit = Commit {
-            slots: tables.iter().map(slot).collect(),
+            records: tables.iter().map(stored).collect(),
             approval: Some(Approval::new("a".repeat(253), uid, self.id)),
             ending: Some(SetEnding::Revert(note)),
         };
@@ -108,7 +107,7 @@ impl Record {
         TableName { database: names.database.clone(), table: names.target.clone() }
     }
 
-    /// As [`TakenSlot::fence`].
+    /// As [`TakenRecord::fence`].
     pub(crate) fn fence_digest(&self) -> Digest {
         Canonical::new("fence/v1").text(&self.fence.to_string()).digest()
     }
@@ -144,18 +143,19 @@ impl Record {
     }
 
     /// Whether a set holds this record. Only the set's decisions free it.
-    pub fn is_held_by_set(&self) -> bool {
+    pub(crate) fn is_held_by_set(&self) -> bool {
         self.extension.set.is_some() && !self.phase.is_final()
     }
 
     /// C-9: the membership must fit the record.
     pub(super) fn check_set(&self) -> Result<(), RecordError> {
         let Some(set) = &self.extension.set else { return Ok(()) };
-        let is_own = |slot: &TakenSlot| slot.target == self.target() && slot.fence == self.fence_digest();
+        let is_own =
+            |stored: &TakenRecord| stored.target == self.target() && stored.fence == self.fence_digest();
         let placed = match (&set.first, &set.commit) {
             (Some(first), None) => first.target != self.target(),
             (None, Some(commit)) => {
-                commit.slots.len() <= SET_SLOTS_MAX && commit.slots.first().is_some_and(is_own)
+                commit.records.len() <= SET_RECORDS_MAX && commit.records.first().is_some_and(is_own)
             }
             (None, None) => self.payload.dispatches.is_empty(),
             (Some(_), Some(_)) => false,

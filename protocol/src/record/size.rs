@@ -22,7 +22,7 @@ pub(super) fn widest_name() -> String {
 /// The payload with every list at its limit and every entry at its widest.
 fn with_full_lists(payload: &Payload, operation: Digest) -> Payload {
     let mut full = payload.clone();
-    let codes = payload.inventory.members.iter().map(|m| (m.server_uuid.clone(), u32::MAX)).collect();
+    let codes = payload.inventory.replicas.iter().map(|m| (m.server_uuid.clone(), u32::MAX)).collect();
     let receipt = Receipt::of(codes);
     let widest = widest_name();
     let token = CorrelationToken::draw(operation, Action::Bootstrap, u64::MAX, &Random([0; 32]));

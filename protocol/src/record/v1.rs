@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 /// The value of `schema` in this format.
 pub(crate) const SCHEMA: u32 = 1;
 
-/// The JSON layout. It has one old and one new generation for all members.
+/// The JSON layout. It has one old and one new generation for all replicas.
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "Payload", rename_all = "camelCase", deny_unknown_fields)]
 struct Stored {

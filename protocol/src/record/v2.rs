@@ -1,11 +1,11 @@
-//! Reads and writes record format 2, which stores identities per member, a list of steps, and retained generations (O-1).
+//! Reads and writes record format 2, which stores identities per replica, a list of steps, and retained generations (O-1).
 //!
 //! A row is read into a [`Payload`] and an [`Extension`]. A compare-and-swap would lose the actions and fields of later versions,
 //! so a row that has any is not converted. The reader gets [`RecordError::UnknownVersion`], and the row stays as it is.
 
 use super::{
-    Checked, Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, Record,
-    RecordError, Repair, Retention, VerdictNote,
+    Checked, Dispatch, ErrorNote, Extension, Fence, Owner, Payload, Recent, Record, RecordError, Repair,
+    ReplicaTables, Retention, VerdictNote,
 };
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
@@ -28,7 +28,7 @@ type GenerationIndex = usize;
 /// Fields that a later version of the operator added.
 type UnknownFields = BTreeMap<String, serde_json::Value>;
 
-/// The JSON layout. Fields without a comment are those of [`Payload`]. Lists by member follow the order of the inventory.
+/// The JSON layout. Fields without a comment are those of [`Payload`]. Lists by replica follow the order of the inventory.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Stored {
@@ -48,9 +48,9 @@ pub(super) struct Stored {
     database: Option<ReplicatedDatabase>,
     /// Each distinct generation once, in the order of its first use below.
     generations: Vec<GenerationIdentity>,
-    /// By member: what the target was; null where it was absent.
+    /// By replica: what the target was; null where it was absent.
     predecessor: Vec<Option<GenerationIndex>>,
-    /// By member: what the target is to be.
+    /// By replica: what the target is to be.
     desired: Vec<GenerationIndex>,
     /// Every statement that was permitted, oldest first.
     steps: Vec<Step>,
@@ -132,7 +132,7 @@ struct Retained {
     name: String,
     /// Wall clock after which it is dropped.
     until_ms: u64,
-    /// By member; null where the member does not have it.
+    /// By replica; null where the replica does not have it.
     identities: Vec<Option<GenerationIndex>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     partitions: Vec<String>,
@@ -146,16 +146,16 @@ struct Retained {
 
 impl Stored {
     pub(super) fn of(Record { payload, extension, .. }: Record) -> Self {
-        let mut by_member = extension.by_member;
-        if by_member.is_empty() {
-            let same = MemberTables { predecessor: payload.predecessor, desired: payload.desired };
-            by_member = vec![same; payload.inventory.members.len()];
+        let mut by_replica = extension.by_replica;
+        if by_replica.is_empty() {
+            let same = ReplicaTables { predecessor: payload.predecessor, desired: payload.desired };
+            by_replica = vec![same; payload.inventory.replicas.len()];
         }
         let mut generations = Vec::new();
         let mut index = |generation: &GenerationIdentity| intern(&mut generations, generation);
         let predecessor =
-            by_member.iter().map(|tables| tables.predecessor.as_ref().map(&mut index)).collect();
-        let desired = by_member.iter().map(|tables| index(&tables.desired)).collect();
+            by_replica.iter().map(|tables| tables.predecessor.as_ref().map(&mut index)).collect();
+        let desired = by_replica.iter().map(|tables| index(&tables.desired)).collect();
         let retained = extension.retained.iter().map(|kept| Retained {
             operation: kept.operation,
             name: kept.name.clone(),
@@ -218,18 +218,18 @@ impl TryFrom<Stored> for (Payload, Extension) {
             return Err(NEEDS_NEWER_OPERATOR);
         }
         let generation = |index: GenerationIndex| stored.generations[index].clone();
-        let tables = |(old, new): (&Option<GenerationIndex>, &GenerationIndex)| MemberTables {
+        let tables = |(old, new): (&Option<GenerationIndex>, &GenerationIndex)| ReplicaTables {
             predecessor: old.map(generation),
             desired: generation(*new),
         };
-        let mut by_member: Vec<MemberTables> =
+        let mut by_replica: Vec<ReplicaTables> =
             stored.predecessor.iter().zip(&stored.desired).map(tables).collect();
-        let first = by_member.first().cloned().ok_or(RecordError::Malformed("inventory"))?;
-        if by_member.iter().any(|tables| tables.predecessor.is_some() != first.predecessor.is_some()) {
+        let first = by_replica.first().cloned().ok_or(RecordError::Malformed("inventory"))?;
+        if by_replica.iter().any(|tables| tables.predecessor.is_some() != first.predecessor.is_some()) {
             return Err(NEEDS_NEWER_OPERATOR);
         }
-        if by_member.iter().all(|tables| *tables == first) {
-            by_member.clear();
+        if by_replica.iter().all(|tables| *tables == first) {
+            by_replica.clear();
         }
         let retained = stored.retained.into_iter().map(|kept| super::Retained {
             operation: kept.operation,
@@ -242,7 +242,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
         });
         let extension = Extension {
-            by_member,
+            by_replica,
             others: stored.others,
             retained: retained.collect(),
             database: stored.database,
@@ -286,16 +286,16 @@ impl TryFrom<Stored> for (Payload, Extension) {
 }
 
 impl Stored {
-    /// Every list by member has one entry for each member, and every index names a generation.
+    /// Every list by replica has one entry for each replica, and every index names a generation.
     fn check(&self) -> Result<(), RecordError> {
         if self.retained.len() > RETAINED_MAX {
             return Err(RecordError::Malformed("retained"));
         }
         let desired: Vec<_> = self.desired.iter().copied().map(Some).collect();
         let retained = self.retained.iter().map(|kept| &kept.identities);
-        let is_valid = |by_member: &Vec<Option<GenerationIndex>>| {
-            by_member.len() == self.inventory.members.len()
-                && by_member.iter().flatten().all(|index| *index < self.generations.len())
+        let is_valid = |by_replica: &Vec<Option<GenerationIndex>>| {
+            by_replica.len() == self.inventory.replicas.len()
+                && by_replica.iter().flatten().all(|index| *index < self.generations.len())
         };
         if [&self.predecessor, &desired].into_iter().chain(retained).all(is_valid) {
             Ok(())
@@ -374,28 +374,28 @@ mod tests {
     use super::*;
     use crate::record::size::{statement_bytes, widest_name};
     use crate::types::identity::ServerUuid;
-    use crate::types::limits::{MEMBERS_MAX, RECORD_V2_BYTES_MAX};
+    use crate::types::limits::{RECORD_V2_BYTES_MAX, REPLICAS_MAX};
 
     // proves: C-9
     #[test]
     fn a_generation_of_its_own_on_each_of_64_members_fits_the_limit() {
         let mut record = Record::sample();
         let payload = &mut record.payload;
-        let member = |n: usize| {
-            let mut member = payload.inventory.members[0].clone();
-            member.host = format!("chi-analytics-main-{n}-0.clickhouse.svc.cluster.local");
-            member.server_uuid = ServerUuid::parse(&format!("00000000-0000-0000-0001-{n:012}")).unwrap();
-            member
+        let replica = |n: usize| {
+            let mut replica = payload.inventory.replicas[0].clone();
+            replica.host = format!("chi-analytics-main-{n}-0.clickhouse.svc.cluster.local");
+            replica.server_uuid = ServerUuid::parse(&format!("00000000-0000-0000-0001-{n:012}")).unwrap();
+            replica
         };
-        payload.inventory.members = (0..MEMBERS_MAX).map(member).collect();
+        payload.inventory.replicas = (0..REPLICAS_MAX).map(replica).collect();
         payload.desired.zookeeper_path = format!("/clickhouse/tables/{}", "p".repeat(100));
         let mut stored = Stored::of(record.with_full_lists());
-        stored.generations = vec![record.payload.desired; 2 * MEMBERS_MAX];
-        stored.predecessor = (0..MEMBERS_MAX).map(Some).collect();
-        stored.desired = (MEMBERS_MAX..2 * MEMBERS_MAX).collect();
+        stored.generations = vec![record.payload.desired; 2 * REPLICAS_MAX];
+        stored.predecessor = (0..REPLICAS_MAX).map(Some).collect();
+        stored.desired = (REPLICAS_MAX..2 * REPLICAS_MAX).collect();
 
         let full = stored.with_most_retained(&widest_name());
-        assert_eq!((full.check(), full.generations.len()), (Ok(()), (2 + RETAINED_MAX) * MEMBERS_MAX));
+        assert_eq!((full.check(), full.generations.len()), (Ok(()), (2 + RETAINED_MAX) * REPLICAS_MAX));
         let bytes = statement_bytes(&serde_json::to_string(&full).unwrap());
         assert!(bytes <= RECORD_V2_BYTES_MAX, "{bytes} bytes");
     }

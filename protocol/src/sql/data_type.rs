@@ -77,7 +77,7 @@ impl Type {
             Kind::Decimal => has_the_places && whole_digits(self) >= whole_digits(narrow),
             Kind::Date => self.name == "Date32",
             Kind::DateTime => self.name == "DateTime64" && has_the_places && self.zone() == narrow.zone(),
-            Kind::Enum => narrow.arguments.iter().all(|member| self.arguments.contains(member)),
+            Kind::Enum => narrow.arguments.iter().all(|value| self.arguments.contains(value)),
             _ => self.name == "Array" && narrow.name == "Array" && type_holds(&self.item(), &narrow.item()),
         }
     }

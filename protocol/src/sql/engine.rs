@@ -12,6 +12,49 @@ pub(crate) const MERGED_VECTORS: &str = "allow_vector_similarity_index_in_specia
 /// With `{uuid}`, the table can be renamed and each copy has a path of its own.
 const REPLICATION: [&str; 2] = ["'/clickhouse/tables/{uuid}/{shard}'", "'{replica}'"];
 
+/// What the name of a table's engine says, as in `system.tables.engine`.
+pub trait EngineName: AsRef<str> {
+    fn is_merge_tree(&self) -> bool {
+        self.as_ref().ends_with("MergeTree")
+    }
+
+    fn is_replicated(&self) -> bool {
+        self.as_ref().starts_with("Replicated")
+    }
+
+    fn without_replicated(&self) -> &str {
+        self.as_ref().trim_start_matches("Replicated")
+    }
+
+    /// Whether a merge can turn several rows into one. It is true for an engine of another family too.
+    fn merges_rows(&self) -> bool {
+        self.without_replicated() != "MergeTree"
+    }
+
+    /// Whether it is a view of any kind.
+    fn is_view(&self) -> bool {
+        self.as_ref().ends_with("View")
+    }
+
+    fn is_materialized_view(&self) -> bool {
+        self.as_ref() == "MaterializedView"
+    }
+
+    fn is_distributed(&self) -> bool {
+        self.as_ref() == "Distributed"
+    }
+
+    fn is_buffer(&self) -> bool {
+        self.as_ref() == "Buffer"
+    }
+
+    fn is_dictionary(&self) -> bool {
+        self.as_ref() == "Dictionary"
+    }
+}
+
+impl EngineName for str {}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Engine {
     pub name: String,
@@ -34,8 +77,7 @@ impl Engine {
         let text = text.trim();
         let mut engine = Self::parse(text);
         let arguments = text.strip_prefix(&engine.name).unwrap_or(text).trim_start();
-        let is_named =
-            engine.name.ends_with("MergeTree") && engine.name.bytes().all(|b| b.is_ascii_alphabetic());
+        let is_named = engine.name.is_merge_tree() && engine.name.bytes().all(|b| b.is_ascii_alphabetic());
         if !is_named
             || engine.keeper_path().is_some()
             || !(arguments.is_empty() || inside(arguments).is_some())
@@ -44,7 +86,7 @@ impl Engine {
                 "name an engine of the MergeTree family without a Keeper path or clauses, such as 'ReplacingMergeTree(version)'. It is replicated as the cluster needs",
             );
         }
-        engine.name = engine.name.trim_start_matches("Replicated").to_owned();
+        engine.name = engine.name.without_replicated().to_owned();
         Ok(engine)
     }
 
@@ -73,7 +115,7 @@ impl Engine {
     }
 
     pub fn is_replicated(&self) -> bool {
-        self.name.starts_with("Replicated")
+        self.name.is_replicated()
     }
 
     /// The Keeper path and the replica's name, if the arguments have them.
@@ -84,7 +126,7 @@ impl Engine {
 
     /// The name and the arguments that say how rows are merged.
     pub fn without_replication(&self) -> String {
-        let (name, own) = (self.name.trim_start_matches("Replicated"), self.own_arguments());
+        let (name, own) = (self.name.without_replicated(), self.own_arguments());
         if own.is_empty() { name.to_owned() } else { format!("{name}({})", own.join(", ")) }
     }
 
@@ -109,12 +151,12 @@ impl Engine {
     pub fn keeps_rows(&self) -> bool {
         let has_ttl =
             tokenize(&self.clauses).is_none_or(|tokens| tokens.contains(&Token::Word("TTL".into())));
-        matches!(self.name.as_str(), "MergeTree" | "ReplicatedMergeTree") && !has_ttl
+        !self.name.merges_rows() && !has_ttl
     }
 
     /// The table settings without which a newer server may refuse to copy a table with this engine and this definition.
     pub fn settings_for_a_copy(&self, definition: &str) -> Vec<&'static str> {
-        let merges_rows = !matches!(self.name.as_str(), "MergeTree" | "ReplicatedMergeTree");
+        let merges_rows = self.name.merges_rows();
         let has_vector_index = definition.contains(" TYPE vector_similarity(");
         let dimensions = self.name.ends_with("AggregatingMergeTree").then_some(LOOSE_DIMENSIONS);
         dimensions.into_iter().chain((merges_rows && has_vector_index).then_some(MERGED_VECTORS)).collect()

@@ -62,7 +62,7 @@ impl Mark {
     }
 
     /// A definition without the marks. `index_granularity` is always there, so a mark is never the only setting.
-    pub fn strip(definition: &str) -> String {
+    pub(crate) fn strip(definition: &str) -> String {
         Self::ALL.iter().fold(definition.to_owned(), |rest, mark| {
             rest.replace(&format!(", {}", mark.text()), "").replace(&format!("{}, ", mark.text()), "")
         })

@@ -8,7 +8,6 @@ use super::walk::{name, name_or_text, parenthesised};
     Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize,
 )]
 pub struct TableName {
-    /// Its database.
     pub database: String,
     /// Its name.
     pub table: String,
@@ -36,7 +35,7 @@ pub enum Ddl {
         /// What to drop.
         table: TableName,
     },
-    /// `CREATE TABLE IF NOT EXISTS table … ON CLUSTER …`: the facade.
+    /// `CREATE TABLE IF NOT EXISTS table … ON CLUSTER …`: the control table.
     CreateIfNotExists {
         /// What to create.
         table: TableName,
@@ -54,7 +53,7 @@ pub struct Statement {
 
 impl Statement {
     /// Gives the same statement for a `Replicated` database, which spreads it without `ON CLUSTER` (P-6).
-    pub fn without_cluster(self) -> Self {
+    pub(crate) fn without_cluster(self) -> Self {
         Self { cluster: String::new(), ..self }
     }
 }

@@ -5,7 +5,6 @@ pub fn identifier(name: &str) -> String {
     quoted(name, '`')
 }
 
-/// A string literal.
 pub fn literal(text: &str) -> String {
     quoted(text, '\'')
 }

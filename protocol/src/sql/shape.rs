@@ -1,6 +1,6 @@
 //! A MergeTree table's definition in parts, each as the server prints it.
 
-use super::engine::Engine;
+use super::engine::{Engine, EngineName};
 use super::lexer::{Token, from_first_bracket, inside, outer_parts, tokenize};
 use super::marks::{Mark, settings};
 use std::collections::BTreeMap;
@@ -63,7 +63,7 @@ impl Shape {
         shape.set("ENGINE =", engine.without_replication());
         shape.is_replicated = engine.is_replicated();
         shape.keeper_path = engine.keeper_path();
-        (is_known && engine.name.ends_with("MergeTree")).then_some(shape)
+        (is_known && engine.name.is_merge_tree()).then_some(shape)
     }
 
     /// The TTL of the table, and those of its columns.

@@ -3,7 +3,7 @@
 use crate::observation::queue::QueueView;
 use crate::record::Record;
 use crate::strategy::exchange::classify::Classification;
-use crate::strategy::exchange::replica::{Drift, MemberState};
+use crate::strategy::exchange::replica::{Drift, ReplicaState};
 use crate::types::identity::ServerUuid;
 use crate::types::limits::Deadlines;
 use std::collections::BTreeMap;
@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 /// Everything that was observed of one record version.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Evidence {
-    /// By bound member.
-    pub states: BTreeMap<ServerUuid, MemberState>,
+    /// By bound replica.
+    pub states: BTreeMap<ServerUuid, ReplicaState>,
     /// Inventory drift, if any.
     pub drift: Option<Drift>,
     /// By epoch of each dispatch without a stored receipt.
     pub queues: BTreeMap<u64, QueueView>,
-    /// G-1: the published table is healthy on every member (none: not looked at, or not readable).
+    /// G-1: the published table is healthy on every replica (none: not looked at, or not readable).
     pub healthy: Option<bool>,
 }
 
@@ -52,7 +52,6 @@ pub enum Decision {
 /// A decision with its reason.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Step {
-    /// F.
     pub class: Classification,
     /// What to do.
     pub decision: Decision,

@@ -16,7 +16,7 @@ pub enum ErrorCode {
     ReferenceNotFound,
     /// Secret or CA without keys, or malformed.
     CredentialsInvalid,
-    /// More fenced names than a slot can carry (C-9).
+    /// More fenced names than a record can carry (C-9).
     FenceLimit,
     UnsupportedTopology,
     IncompleteInventory,
@@ -27,9 +27,9 @@ pub enum ErrorCode {
     AccessDenied,
     /// The platform does not allow this namespace or database.
     ReferenceDenied,
-    /// Facade or Keeper cannot be read.
+    /// Control table or Keeper cannot be read.
     AuthorityUnavailable,
-    /// Another operation holds the slot (C-8).
+    /// Another operation holds the record (C-8).
     AuthorityConflict,
     AuthorityMalformed,
     AuthorityLost,
@@ -48,11 +48,8 @@ pub enum ErrorCode {
     Superseded,
     /// `admissionDeadlineSeconds` passed before dispatch.
     AdmissionDeadline,
-    /// F.
     PartialTerminal,
-    /// F.
     FailedUnchanged,
-    /// F.
     OutcomeUnknown,
     /// F, G.
     CleanupBlocked,
@@ -71,7 +68,6 @@ pub enum ErrorCode {
 }
 
 impl ErrorCode {
-    /// All of them.
     pub const ALL: &'static [Self] = Self::VARIANTS;
 
     /// As in `status.error.code`.

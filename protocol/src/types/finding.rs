@@ -29,7 +29,7 @@ pub struct Finding {
     pub code: ErrorCode,
     /// The rule that is not met.
     pub rule: &'static str,
-    /// What was found, on which member. Names, numbers and codes only.
+    /// What was found, on which replica. Names, numbers and codes only.
     pub message: String,
     /// What a person does, where the page of the code does not say it of this; see [`crate::types::remedies`].
     pub remedy: Option<&'static str>,

@@ -81,7 +81,7 @@ pub struct Names {
 }
 
 impl Names {
-    /// Checks the names of a manifest (A-8, K02).
+    /// Checks the names of a manifest.
     pub fn new(cluster: &str, database: &str, target: &str, candidate: &str) -> Result<Self, NameError> {
         Self::checked([cluster, database, target, candidate], CANDIDATE_INFIX)
     }
@@ -188,11 +188,11 @@ macro_rules! hex_token {
 pub struct NotAToken;
 
 hex_token! {
-    /// Ends the Keeper root of a facade (B-5): drawn once, at bootstrap.
+    /// Ends the Keeper root of a control table (B-5): drawn once, at bootstrap.
     RootId
 }
 hex_token! {
-    /// new each time an operation takes the slot.
+    /// new each time an operation takes the record.
     FenceToken
 }
 
@@ -280,7 +280,7 @@ pub fn operation_id(
 #[serde(rename_all = "camelCase")]
 #[strum(serialize_all = "snake_case")]
 pub enum Action {
-    /// Creates the facade (B-6); needs no permit, since repeating it is harmless.
+    /// Creates the control table (B-6); needs no permit, since repeating it is harmless.
     Bootstrap,
     /// The one EXCHANGE or RENAME.
     Publish,
@@ -384,7 +384,7 @@ macro_rules! text_identity {
 }
 
 text_identity! {
-    /// `serverUUID()` of one member: the identity that rows are attributed by (B-2).
+    /// `serverUUID()` of one replica: the identity that rows are attributed by (B-2).
     ServerUuid
 }
 text_identity! {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use strum::{EnumCount, VariantArray};
 
-/// Phase of the authority record. Not a queue result, not a member state.
+/// Phase of the authority record. Not a queue result, not a replica state.
 #[derive(
     Debug,
     Clone,
@@ -30,7 +30,7 @@ pub enum Phase {
     Dispatching,
     /// Its entry is bound.
     InProgress,
-    /// Every member serves the desired generation; cleanup not begun.
+    /// Every replica serves the desired generation; cleanup not begun.
     Committed,
     /// A retire may have been sent.
     RetireDispatching,
@@ -62,7 +62,7 @@ impl Phase {
         text.parse().ok()
     }
 
-    /// C-8: another operation may take the slot.
+    /// C-8: another operation may take the record.
     pub fn is_final(self) -> bool {
         matches!(self, Self::Completed | Self::Released | Self::Abandoned)
     }
@@ -78,7 +78,7 @@ impl Phase {
     }
 
     /// D-4, D-6: evidence may be stored without a change of phase and without a new epoch.
-    pub fn keeps_evidence(self) -> bool {
+    pub(crate) fn keeps_evidence(self) -> bool {
         self.is_dispatched() || self.is_cleanup()
     }
 
@@ -112,13 +112,13 @@ pub enum Edge {
     Release,
     /// C-12: the holder of the permit knows that it sent nothing.
     NotSent,
-    /// Another operation takes the slot (C-8, C-11, H-3).
+    /// Another operation takes the record (C-8, C-11, H-3).
     TakeOver,
     /// J: by a person's verdict.
     Verdict,
 }
 
-/// Who makes the change: the record's own operation, one that takes the slot, or a verdict.
+/// Who makes the change: the record's own operation, one that takes the record, or a verdict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Actor {
     /// The record's operation.

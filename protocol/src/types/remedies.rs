@@ -36,17 +36,17 @@ pub const CANDIDATE_DIFFERS: &str = "Build a candidate under a new name with one
 pub(crate) const CANDIDATE_ON_SOME: &str =
     "Create the candidate with one `CREATE TABLE … ON CLUSTER`, with `{uuid}` in its Keeper path.";
 
-pub const CANDIDATE_IS_TARGET: &str =
+pub(crate) const CANDIDATE_IS_TARGET: &str =
     "Create a new object whose `spec.candidate` is the table that you built to replace the target.";
 
-pub const REPLICA_NAME: &str =
+pub(crate) const REPLICA_NAME: &str =
     "Give every replica its own `{replica}` macro, then build a candidate under a new name.";
 
 /// B-7: of target or candidate.
-pub const DEFINITION: &str = "Check SHOW CREATE TABLE on that replica. If the definition is valid, upgrade the operator: this version cannot parse it.";
+pub(crate) const DEFINITION: &str = "Check SHOW CREATE TABLE on that replica. If the definition is valid, upgrade the operator: this version cannot parse it.";
 
 /// B-7: of target or candidate.
-pub const NO_UUID: &str =
+pub(crate) const NO_UUID: &str =
     "Build the table in an `Atomic` database. Other database engines give their tables no UUID.";
 
 /// B-7: of target or candidate.
@@ -67,7 +67,7 @@ pub(crate) const EMPTY_SHARD: &str = "Load that shard's rows, for example throug
 pub(crate) const UNREPLICATED_TARGET: &str = "Each replica may have rows that the others lack, and the publication drops them all. If that is intended, set `accept.unreplicatedTargets: true` in the PublicationCluster. To keep them, run `replicate` first.";
 
 /// B-8: Keeper keeps the count, and it only grows.
-pub const LOST_PARTS: &str =
+pub(crate) const LOST_PARTS: &str =
     "Build the candidate again under a new name. lost_part_count never goes down, so waiting does not help.";
 
 /// B-8: a replica has no room for a part that it fetches.
@@ -95,14 +95,14 @@ pub const DROP_LIMIT: &str = "Raise `max_table_size_to_drop` on that replica, in
 
 pub const VERSIONS: &str = "Finish the ClickHouse upgrade. Different versions can print the same table definition differently (J-5).";
 
-pub const SERVER_LACKS: &str = "Run a tested ClickHouse version (24.8 to 26.11) on every replica.";
+pub(crate) const SERVER_LACKS: &str = "Run a tested ClickHouse version (24.8 to 26.11) on every replica.";
 
-pub const BETWEEN_MEMBERS: &str = "Grant REMOTE ON *.* to the operator's user. If it already has that grant, set the same `<secret>` for the cluster in remote_servers on every replica, so that replicas query each other as this user, or give the `<user>` in remote_servers read access.";
+pub const BETWEEN_REPLICAS: &str = "Grant REMOTE ON *.* to the operator's user. If it already has that grant, set the same `<secret>` for the cluster in remote_servers on every replica, so that replicas query each other as this user, or give the `<user>` in remote_servers read access.";
 
 /// B-2: a profile that is read-only or bounds a setting.
 pub const PROFILE: &str = "Let the operator's user change settings: its profile needs `readonly` = 0 and no constraint on the settings that the operator sends.";
 
-pub const CLUSTER_NAME: &str = "Use the PublicationCluster for the cluster name in the message. A set of servers can be used under only one cluster name. If the cluster was renamed, keep its old name in remote_servers beside the new one.";
+pub(crate) const CLUSTER_NAME: &str = "Use the PublicationCluster for the cluster name in the message. A set of servers can be used under only one cluster name. If the cluster was renamed, keep its old name in remote_servers beside the new one.";
 
 /// For a control table that is bound to none of the servers that read it.
 pub(crate) const CLONE: &str = "If these servers are a clone, delete their PublicationCluster, drop the control table on each of them, and create the PublicationCluster again. If the cluster has moved, stop its old servers and apply a `Rebound` verdict (docs/operations/restores.md).";
@@ -110,39 +110,39 @@ pub(crate) const CLONE: &str = "If these servers are a clone, delete their Publi
 /// C-8: one's own operation.
 pub const UNDER_WAY: &str = "No action is needed: the publication is running. Its status and `publication-operator inspect` show its progress.";
 
-pub const REBOUND: &str = "If a replica was permanently replaced, added or removed, apply a `Rebound` verdict (docs/operations/recovery.md). Otherwise restore `spec.members` and remote_servers.";
+pub(crate) const REBOUND: &str = "If a replica was permanently replaced, added or removed, apply a `Rebound` verdict (docs/operations/recovery.md). Otherwise restore `spec.members` and remote_servers.";
 
-pub const SAME_VIEW: &str =
+pub(crate) const SAME_VIEW: &str =
     "Give every replica the same remote_servers for this cluster, and reload its configuration.";
 
-pub const IS_LOCAL: &str = "Fix the host names and ports in remote_servers so that every replica has exactly one row with is_local = 1 in system.clusters.";
+pub(crate) const IS_LOCAL: &str = "Fix the host names and ports in remote_servers so that every replica has exactly one row with is_local = 1 in system.clusters.";
 
-pub const MEMBER_MISSING: &str = "Restore that replica, or add its endpoint to `spec.members`. If it is gone for good, remove it from remote_servers on every replica.";
+pub(crate) const REPLICA_MISSING: &str = "Restore that replica, or add its endpoint to `spec.members`. If it is gone for good, remove it from remote_servers on every replica.";
 
-pub const INTERNAL_REPLICATION: &str =
+pub(crate) const INTERNAL_REPLICATION: &str =
     "Set internal_replication to true for the shard in remote_servers on every replica.";
 
 /// B-5: a server answers, but cannot reach Keeper.
-pub const KEEPER_OUTAGE: &str = "Check that Keeper has a quorum and that the server can reach it. The operator continues by itself when Keeper is back.";
+pub(crate) const KEEPER_OUTAGE: &str = "Check that Keeper has a quorum and that the server can reach it. The operator continues by itself when Keeper is back.";
 
 /// B-5: its rows are records of publications.
-pub const FACADE_KEPT: &str = "Do not drop the table until you know that no PublicationCluster uses it: its rows are the Keeper records of publications. `publication-operator doctor` shows what each replica has.";
+pub const CONTROL_TABLE_KEPT: &str = "Do not drop the table until you know that no PublicationCluster uses it: its rows are the Keeper records of publications. `publication-operator doctor` shows what each replica has.";
 
-/// B-5: another member has this cluster's records. Whether that table has those of somebody else, only people know.
-pub const FACADE_FOREIGN: &str = "If another PublicationCluster or a publication shows that table's root as its facadeRoot, keep the table. Otherwise drop it only on the replica in the message: dropping the last copy deletes its Keeper records (docs/operations/recovery.md, AUTHORITY_LOST).";
+/// B-5: another replica has this cluster's records. Whether that table has those of somebody else, only people know.
+pub const CONTROL_TABLE_FOREIGN: &str = "If another PublicationCluster or a publication shows that table's root as its facadeRoot, keep the table. Otherwise drop it only on the replica in the message: dropping the last copy deletes its Keeper records (docs/operations/recovery.md, AUTHORITY_LOST).";
 
-pub const FACADE_SCHEMA: &str = "Run the operator version that created the control table, or upgrade this one. Never alter the table by hand.";
+pub const CONTROL_TABLE_SCHEMA: &str = "Run the operator version that created the control table, or upgrade this one. Never alter the table by hand.";
 
 /// B-5: what is wrong with a cluster is told and mended there.
 pub const SEE_CLUSTER: &str = "Ask the owner of the PublicationCluster to fix it. `publication-operator doctor` shows what is wrong and what to do.";
 
-pub const EXCHANGED_BY_HAND: &str = "If the target already has the right data, delete this object. To publish the table that now has the candidate's name, create a new object for it.";
+pub(crate) const EXCHANGED_BY_HAND: &str = "If the target already has the right data, delete this object. To publish the table that now has the candidate's name, create a new object for it.";
 
-pub const PATH_BELOW: &str = "Give the candidate its own Keeper path, preferably with `{uuid}`, and never below another table's path. If an existing table is below that path, first recreate it with its own path.";
+pub(crate) const PATH_BELOW: &str = "Give the candidate its own Keeper path, preferably with `{uuid}`, and never below another table's path. If an existing table is below that path, first recreate it with its own path.";
 
-pub const EXPIRY_FIRST: &str = "Wait. If this lasts, the ExpiryBlocked condition of the PublicationCluster says why. To go on at once, drop the oldest retained table on every replica yourself.";
+pub(crate) const EXPIRY_FIRST: &str = "Wait. If this lasts, the ExpiryBlocked condition of the PublicationCluster says why. To go on at once, drop the oldest retained table on every replica yourself.";
 
-pub const FRESH_NAME: &str = "Create the rollback with another candidate name, and create no table under it. The operator renames the retained table to that name.";
+pub(crate) const FRESH_NAME: &str = "Create the rollback with another candidate name, and create no table under it. The operator renames the retained table to that name.";
 
 /// X-5: a new object would be refused too.
 pub(crate) const STALE_CANDIDATE: &str = "Build a new candidate, and drop this one with `prune`. To publish its rows anyway, copy them into the new candidate.";

@@ -2,11 +2,11 @@
 
 use super::{Inspection, complete, refuse};
 use crate::observation::generation::{GenerationIdentity, TableFact};
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::queue::{HostResult, QueueRow, QueueView, host_result};
-use crate::record::{Dispatch, Fence, MemberTables, Record};
+use crate::record::{Dispatch, Fence, Record, ReplicaTables};
 use crate::strategy::dispatches::fold_older;
-use crate::strategy::exchange::replica::{MemberState, observe};
+use crate::strategy::exchange::replica::{ReplicaState, observe};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::phase::Phase;
@@ -15,10 +15,10 @@ use crate::types::rule::Rule;
 /// J-2 (m).
 pub(super) fn ended(afresh: &Inspection, to: Phase) -> Result<Record, Finding> {
     // The table lets a verdict keep a final phase (J-3..J-5); this decision is not about those.
-    if afresh.slot.record.phase.is_final() {
+    if afresh.stored.record.phase.is_final() {
         return Err(refuse(Rule::J2, "the operation has already ended; there is nothing to decide"));
     }
-    let mut next = afresh.slot.record.clone();
+    let mut next = afresh.stored.record.clone();
     absorb_receipts(&mut next, afresh);
     next.phase = to;
     complete(afresh)?;
@@ -66,28 +66,28 @@ fn absorb_receipts(next: &mut Record, afresh: &Inspection) {
     fold_older(&mut next.payload.dispatches, 2);
 }
 
-/// The exception of J-2: one entry, terminal on every member, everything pending, no repair: nothing can be late.
+/// The exception of J-2: one entry, terminal on every replica, everything pending, no repair: nothing can be late.
 fn nothing_moved(afresh: &Inspection, absorbed: &Record) -> bool {
-    let record = &afresh.slot.record;
+    let record = &afresh.stored.record;
     let accounted = absorbed.last_dispatch().is_some_and(Dispatch::is_accounted);
-    let (states, drift) = observe(record, &afresh.members);
+    let (states, drift) = observe(record, &afresh.replicas);
     record.phase.is_dispatched()
         && record.extension.repair.is_none()
         && accounted
         && drift.is_none()
-        && states.values().all(|state| *state == MemberState::Pending)
+        && states.values().all(|state| *state == ReplicaState::Pending)
 }
 
-/// J-2 (m): the candidate's name and every retired name are absent on every member.
+/// J-2 (m): the candidate's name and every retired name are absent on every replica.
 fn names_are_gone(afresh: &Inspection) -> Result<(), Finding> {
-    let record = &afresh.slot.record;
+    let record = &afresh.stored.record;
     let target = &record.payload.names.target;
-    for answer in &afresh.members.members {
+    for answer in &afresh.replicas.replicas {
         for name in record.table_names().iter().filter(|name| *name != target) {
             if !matches!(answer.tables.get(name), None | Some(TableFact::Absent)) {
-                let member = record.payload.inventory.name_of_server(&answer.server_uuid);
+                let replica = record.payload.inventory.name_of_server(&answer.server_uuid);
                 let message = format!(
-                    "{name} still exists on {member}, and a late statement could move it; first rename it to a name of your own (ON CLUSTER, unless the database is Replicated)"
+                    "{name} still exists on {replica}, and a late statement could move it; first rename it to a name of your own (ON CLUSTER, unless the database is Replicated)"
                 );
                 return Err(refuse(Rule::J2, message));
             }
@@ -96,13 +96,13 @@ fn names_are_gone(afresh: &Inspection) -> Result<(), Finding> {
     Ok(())
 }
 
-/// J-2, J-3: no entry of interest is unfinished on a member of the bound inventory. A host that is no member any more
+/// J-2, J-3: no entry of interest is unfinished on a replica of the bound inventory. A host that is no replica any more
 /// (J-4) has no say; a row without a host may be about anybody.
 fn nothing_unfinished(afresh: &Inspection, of_interest: impl Fn(&QueueRow) -> bool) -> Result<(), Finding> {
     let Some(rows) = &afresh.rows else {
         return Err(Rule::J2.waits(ErrorCode::VerdictStale, "the DDL queue cannot be read"));
     };
-    let inventory = &afresh.slot.record.payload.inventory;
+    let inventory = &afresh.stored.record.payload.inventory;
     let concerns = |row: &QueueRow| match (&row.host, row.port) {
         (Some(host), Some(port)) => inventory.by_endpoint(host, port).is_some(),
         _ => true,
@@ -125,27 +125,27 @@ fn nothing_unfinished(afresh: &Inspection, of_interest: impl Fn(&QueueRow) -> bo
     }
 }
 
-/// The target on each member, in the order of the inventory.
+/// The target on each replica, in the order of the inventory.
 fn targets(afresh: &Inspection) -> Vec<Option<&GenerationIdentity>> {
-    let payload = &afresh.slot.record.payload;
-    let target = |member: &Member| {
-        let its = afresh.members.members.iter().find(|its| its.server_uuid == member.server_uuid)?;
+    let payload = &afresh.stored.record.payload;
+    let target = |replica: &Replica| {
+        let its = afresh.replicas.replicas.iter().find(|its| its.server_uuid == replica.server_uuid)?;
         its.tables.get(&payload.names.target)?.identity()
     };
-    payload.inventory.members.iter().map(target).collect()
+    payload.inventory.replicas.iter().map(target).collect()
 }
 
-/// J-2, P-3: no member serves the new table, and all serve what they did before, or one table with one UUID, or none.
+/// J-2, P-3: no replica serves the new table, and all serve what they did before, or one table with one UUID, or none.
 fn is_one_other_table(
     inventory: &Inventory,
     targets: &[Option<&GenerationIdentity>],
-    bound: &[MemberTables],
+    bound: &[ReplicaTables],
 ) -> bool {
     // However the desired table is printed now, it is published while the target is it.
     let published = targets.iter().flatten().any(|t| bound.iter().any(|own| t.same_table(&own.desired)));
     let as_before = targets.iter().zip(bound).all(|(t, own)| *t == own.predecessor.as_ref());
-    let is_one = inventory.members.windows(2).zip(targets.windows(2)).all(|(members, pair)| {
-        match members[0].shard == members[1].shard {
+    let is_one = inventory.replicas.windows(2).zip(targets.windows(2)).all(|(replicas, pair)| {
+        match replicas[0].shard == replicas[1].shard {
             true => pair[0] == pair[1],
             false => pair[0].map(|t| &t.uuid) == pair[1].map(|t| &t.uuid),
         }
@@ -155,12 +155,12 @@ fn is_one_other_table(
 
 /// Something under the target's name that is no generation at all.
 fn has_other_tables(afresh: &Inspection) -> bool {
-    let target = &afresh.slot.record.payload.names.target;
-    afresh.members.members.iter().any(|m| matches!(m.tables.get(target), Some(TableFact::Other(_))))
+    let target = &afresh.stored.record.payload.names.target;
+    afresh.replicas.replicas.iter().any(|m| matches!(m.tables.get(target), Some(TableFact::Other(_))))
 }
 
 pub(super) fn cleared(afresh: &Inspection, name: &str) -> Result<Record, Finding> {
-    let record = &afresh.slot.record;
+    let record = &afresh.stored.record;
     if !record.phase.is_final() {
         return Err(refuse(Rule::J3, "the operation in the Keeper record has not ended; end it first"));
     }

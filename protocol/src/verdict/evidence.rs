@@ -1,17 +1,17 @@
-//! J: the evidence that a verdict must name: the record without timestamps, every member's identities under every name
+//! J: the evidence that a verdict must name: the record without timestamps, every replica's identities under every name
 //! of the operation, and what the queue says. No volatile health, so that it holds still while a person decides.
 
 use crate::observation::generation::TableFact;
 use crate::observation::inventory::ClusterRow;
-use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::queue::{HostResult, QueueRow, host_result};
+use crate::observation::replicas::{ReplicaAnswer, ReplicasAnswer};
 use crate::record::repair::is_fresh_name;
-use crate::record::{Record, Slot, VersionedRow};
+use crate::record::{Record, StoredRecord, VersionedRow};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::CorrelationToken;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a scan must ask for: open dispatches; on a final slot the dispatches that fence a name.
+/// What a scan must ask for: open dispatches; on a final record the dispatches that fence a name.
 pub fn tokens(record: &Record) -> Vec<CorrelationToken> {
     if record.phase.is_final() {
         record.fences().into_iter().map(|fence| fence.token).collect()
@@ -51,39 +51,39 @@ fn result_text(result: HostResult) -> String {
 }
 
 /// The evidence digest (J-1). The record's version and fence stand for its extension.
-pub fn digest(slot: &Slot, queue: Digest, answer: &MembersAnswer) -> Digest {
-    let record = &slot.record;
-    let mut digest = record_digest(slot).bytes(queue.bytes());
+pub fn digest(stored: &StoredRecord, queue: Digest, answer: &ReplicasAnswer) -> Digest {
+    let record = &stored.record;
+    let mut digest = record_digest(stored).bytes(queue.bytes());
     // By identity, never by order; a server that answers twice counts twice.
-    let mut answers: Vec<&MemberAnswer> = answer.members.iter().collect();
+    let mut answers: Vec<&ReplicaAnswer> = answer.replicas.iter().collect();
     answers.sort();
     digest = digest.number(answers.len() as u64);
-    for member in answers {
-        digest = place(digest, member);
+    for replica in answers {
+        digest = place(digest, replica);
         // whoever reads the evidence asks for the names of a repair too.
         let is_repairs = |(name, fact): &(&String, &TableFact)| {
             **fact != TableFact::Absent && is_fresh_name(&record.payload.names.target, name)
         };
-        let repairs = member.tables.iter().filter(is_repairs).map(|(name, _)| name.clone());
+        let repairs = replica.tables.iter().filter(is_repairs).map(|(name, _)| name.clone());
         for name in record.all_names().into_iter().chain(repairs) {
-            digest = digest.text(&name).text(&fact_text(&member.tables, &name));
+            digest = digest.text(&name).text(&fact_text(&replica.tables, &name));
         }
     }
     digest.number(answer.failures.len() as u64).digest()
 }
 
-/// J-4, where no slot is named: the binding row and every member's own view of the cluster.
-pub fn cluster_digest(binding: &VersionedRow, answer: &MembersAnswer) -> Digest {
+/// J-4, where no record is named: the binding row and every replica's own view of the cluster.
+pub fn cluster_digest(binding: &VersionedRow, answer: &ReplicasAnswer) -> Digest {
     let start =
         Canonical::new("cluster-evidence/v1").number(binding.version).text(&binding.row.payload_sha256);
-    let ordered: BTreeSet<&MemberAnswer> = answer.members.iter().collect();
+    let ordered: BTreeSet<&ReplicaAnswer> = answer.replicas.iter().collect();
     ordered.into_iter().fold(start, place).number(answer.failures.len() as u64).digest()
 }
 
 /// Who answered, and what it takes for the cluster; the order of its rows apart.
-fn place(digest: Canonical, member: &MemberAnswer) -> Canonical {
-    let ordered: BTreeSet<&ClusterRow> = member.view.iter().collect();
-    let start = digest.text(member.server_uuid.as_str()).number(member.view.len() as u64);
+fn place(digest: Canonical, replica: &ReplicaAnswer) -> Canonical {
+    let ordered: BTreeSet<&ClusterRow> = replica.view.iter().collect();
+    let start = digest.text(replica.server_uuid.as_str()).number(replica.view.len() as u64);
     ordered.into_iter().fold(start, |digest, row| {
         digest.text(&format!("{}/{}/{}:{}/{}", row.shard, row.replica, row.host, row.port, row.is_local))
     })
@@ -91,7 +91,7 @@ fn place(digest: Canonical, member: &MemberAnswer) -> Canonical {
 
 fn fact_text(tables: &BTreeMap<String, TableFact>, name: &str) -> String {
     match tables.get(name) {
-        // Not the same as absent: a member that did not say is no evidence (B-2).
+        // Not the same as absent: a replica that did not say is no evidence (B-2).
         None => "unsaid".into(),
         Some(TableFact::Absent) => "absent".into(),
         Some(TableFact::Generation { identity, .. }) => identity.digest().to_string(),
@@ -99,10 +99,10 @@ fn fact_text(tables: &BTreeMap<String, TableFact>, name: &str) -> String {
     }
 }
 
-fn record_digest(slot: &Slot) -> Canonical {
-    let (record, p) = (&slot.record, &slot.record.payload);
+fn record_digest(stored: &StoredRecord) -> Canonical {
+    let (record, p) = (&stored.record, &stored.record.payload);
     let mut digest = Canonical::new("evidence/v1")
-        .number(slot.version)
+        .number(stored.version)
         .text(&record.operation.to_string())
         .text(&record.fence.to_string())
         .text(record.phase.as_str())

@@ -3,9 +3,9 @@
 //! The binding row names servers but no shards, so a second reserved row lists the last inventories.
 
 use super::{Decision, Inspection, OPERATOR_UID, Verdict};
-use crate::authority::control_table::FacadeBinding;
+use crate::authority::control_table::ControlTableBinding;
 use crate::authority::{Mutation, Now};
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::record::{RawRow, Record, VersionedRow};
 use crate::types::canonical::Digest;
 use crate::types::cause::FindingCause;
@@ -72,8 +72,8 @@ pub(crate) fn next_write(
     inventory: &Inventory,
     now: Now,
 ) -> Result<Option<Mutation>, Finding> {
-    let (mut followed, wanted) = (Followed::of(noted), FacadeBinding::of(inventory));
-    let is_bound = |it: &Noted| FacadeBinding::of(&it.inventory).matches(&binding.row).is_ok();
+    let (mut followed, wanted) = (Followed::of(noted), ControlTableBinding::of(inventory));
+    let is_bound = |it: &Noted| ControlTableBinding::of(&it.inventory).matches(&binding.row).is_ok();
     let bound = followed.0.iter().rposition(is_bound);
     let rebinding = match wanted.matches(&binding.row) {
         Ok(()) => None,
@@ -105,7 +105,7 @@ pub(crate) fn next_write(
 fn keeps_shards(before: &Inventory, now: &Inventory) -> Result<(), Finding> {
     let mut taken = BTreeSet::new();
     for shard in before.shards() {
-        let place = |member: &&Member| Some(now.by_uuid(&member.server_uuid)?.shard);
+        let place = |replica: &&Replica| Some(now.by_uuid(&replica.server_uuid)?.shard);
         let places = Vec::from_iter(shard.iter().filter_map(place).collect::<BTreeSet<u32>>());
         let what = match places.as_slice() {
             [place] if taken.insert(*place) => continue,
@@ -130,7 +130,7 @@ pub fn is_behind(record: &Record, inventory: &Inventory) -> bool {
 
 /// The record as a `Rebound` verdict would leave it. `bound` is the inventory that the control table is bound to.
 pub(crate) fn rebound(afresh: &Inspection, bound: &Inventory, now: Now) -> Result<Record, Finding> {
-    let record = &afresh.slot.record;
+    let record = &afresh.stored.record;
     if record.phase == Phase::Prepared && record.extension.set.is_none() {
         return Err(Rule::X2.waits(ErrorCode::IncompleteInventory, "the publication will be admitted again"));
     }

@@ -13,10 +13,10 @@ pub use bound::named_inventory;
 
 use crate::authority::Now;
 use crate::observation::inventory::Inventory;
-use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueRow;
-use crate::record::{Ending, Record, Slot, VerdictNote};
-use crate::strategy::exchange::replica::{MemberState, observe};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Ending, Record, StoredRecord, VerdictNote};
+use crate::strategy::exchange::replica::{ReplicaState, observe};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -38,7 +38,7 @@ pub enum Decision {
     NotApplied,
     /// J-3: no late statement can move this name any more.
     NameCleared(String),
-    /// J-4: members changed for good; this is the digest of the inventory as it is now.
+    /// J-4: replicas changed for good; this is the digest of the inventory as it is now.
     Rebound(Digest),
     /// J-5: same tables, printed differently.
     Rebaselined,
@@ -67,15 +67,14 @@ pub struct Verdict {
 /// Everything read afresh for one verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Inspection {
-    /// The slot.
-    pub slot: Slot,
+    pub stored: StoredRecord,
     /// Queue rows of [`evidence::tokens`]; none = unreadable.
     pub rows: Option<Vec<QueueRow>>,
-    /// Every member, each at its own endpoint.
-    pub members: MembersAnswer,
-    /// J-4: the inventory that all members agree on now, or why there is none.
+    /// Every replica, each at its own endpoint.
+    pub replicas: ReplicasAnswer,
+    /// J-4: the inventory that all replicas agree on now, or why there is none.
     pub inventory: Result<Inventory, Finding>,
-    /// J-3: whether a member still runs a statement of the fence; none = not all could say.
+    /// J-3: whether a replica still runs a statement of the fence; none = not all could say.
     pub running: Option<bool>,
     /// D-5: the deadlines of every dispatched epoch are past, by this observer's monotonic clock.
     pub deadlines_past: bool,
@@ -83,13 +82,13 @@ pub struct Inspection {
 
 impl Inspection {
     pub fn digest(&self) -> Digest {
-        evidence::digest(&self.slot, evidence::queue_digest(self.rows.as_deref()), &self.members)
+        evidence::digest(&self.stored, evidence::queue_digest(self.rows.as_deref()), &self.replicas)
     }
 }
 
 /// J-1..J-5: the record to store, or why the verdict is refused. A `Wait` finding may pass by itself.
 pub fn judge(verdict: &Verdict, afresh: &Inspection, now: Now) -> Result<Record, Finding> {
-    let record = &afresh.slot.record;
+    let record = &afresh.stored.record;
     if record.open_transition().is_some() {
         let message = "a change of placement holds the Keeper record; edit or delete its TablePlacement, or use PlacementFinalized or a Rebound without a target";
         return Err(refuse(Rule::V2, message));
@@ -102,7 +101,7 @@ pub fn judge(verdict: &Verdict, afresh: &Inspection, now: Now) -> Result<Record,
         // T-4: the partitions are in the target, which is the table that stays.
         Decision::Committed if record.is_partial() && record.phase.is_dispatched() => {
             let mut turned = afresh.clone();
-            turned.slot.record.turn();
+            turned.stored.record.turn();
             ended(&turned, Phase::Completed)?
         }
         Decision::Committed => ended(afresh, Phase::Completed)?,
@@ -120,13 +119,13 @@ pub fn judge(verdict: &Verdict, afresh: &Inspection, now: Now) -> Result<Record,
 
 /// J-1: the verdict names the operation in the record, and the evidence as it is.
 pub(crate) fn is_current(operation: Digest, evidence: Digest, afresh: &Inspection) -> Result<(), Finding> {
-    let record = &afresh.slot.record;
+    let record = &afresh.stored.record;
     if record.operation != operation {
         return Err(over(record, operation));
     }
     if afresh.digest() != evidence {
         // A verdict is immutable and its refusal final: trouble that passes must not cost it.
-        if afresh.rows.is_none() || !afresh.members.failures.is_empty() {
+        if afresh.rows.is_none() || !afresh.replicas.failures.is_empty() {
             let message = "some replicas or the DDL queue could not be read; retrying";
             return Err(Rule::J1.waits(ErrorCode::VerdictStale, message));
         }
@@ -152,7 +151,7 @@ fn refuse(rule: Rule, message: impl Into<String>) -> Finding {
     rule.blocks(ErrorCode::VerdictStale, message)
 }
 
-/// The operation does not hold the slot: says what is known of it.
+/// The operation does not hold the record: says what is known of it.
 fn over(record: &Record, operation: Digest) -> Finding {
     let listed = record.payload.recent.iter().rev().find(|recent| recent.operation == operation);
     refuse(
@@ -179,24 +178,24 @@ fn prepared(record: &Record, decision: &Decision) -> Result<Record, Finding> {
     Ok(Record { phase: Phase::Released, ..record.clone() })
 }
 
-/// Every bound member answered, once, and the inventory is the bound one. Which tables it has does not matter here.
+/// Every bound replica answered, once, and the inventory is the bound one. Which tables it has does not matter here.
 fn complete(afresh: &Inspection) -> Result<(), Finding> {
-    let record = &afresh.slot.record;
-    let (states, drift) = observe(record, &afresh.members);
+    let record = &afresh.stored.record;
+    let (states, drift) = observe(record, &afresh.replicas);
     if let Some(drift) = drift {
         return Err(refuse(Rule::J4, format!("{}; apply a Rebound verdict first", drift.0)));
     }
     let silent = record
         .payload
         .inventory
-        .members
+        .replicas
         .iter()
-        .find(|m| states.get(&m.server_uuid) == Some(&MemberState::Unobserved));
+        .find(|m| states.get(&m.server_uuid) == Some(&ReplicaState::Unobserved));
     match silent {
-        Some(member) => {
+        Some(replica) => {
             let message = format!(
                 "{} does not respond; a verdict needs every replica",
-                record.payload.inventory.name_of(member)
+                record.payload.inventory.name_of(replica)
             );
             Err(Rule::J2.waits(ErrorCode::VerdictStale, message))
         }

@@ -2,7 +2,7 @@
 
 use super::{Inspection, is_current, noted};
 use crate::authority::Now;
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::observation::queue::QueueView;
 use crate::record::{Direction, Orderer, Record};
 use crate::sql::local::Local;
@@ -40,8 +40,8 @@ impl RepairVerdict {
 /// What a verdict on this evidence leads to, if nothing fails.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
-    /// The statements of the repair, with the names that they will have. Each member's are in order.
-    pub statements: Vec<(Member, Local)>,
+    /// The statements of the repair, with the names that they will have. Each replica's are in order.
+    pub statements: Vec<(Replica, Local)>,
     /// The statements that follow a `Finish`. The retired name ends in `<random>`.
     pub cleanup: Vec<(Action, Statement)>,
     /// Where a `Revert` leaves the new table.
@@ -52,8 +52,8 @@ pub struct Plan {
 
 /// What a verdict with this direction and this evidence would do.
 pub fn plan(afresh: &Inspection, direction: Direction) -> Result<Plan, Finding> {
-    let whole_set = direction == Direction::Revert && afresh.slot.record.is_held_by_set();
-    if whole_set && (afresh.slot.record.phase == Phase::Prepared || afresh.slot.record.is_partial()) {
+    let whole_set = direction == Direction::Revert && afresh.stored.record.is_held_by_set();
+    if whole_set && (afresh.stored.record.phase == Phase::Prepared || afresh.stored.record.is_partial()) {
         return Ok(Plan { statements: Vec::new(), cleanup: Vec::new(), kept_as: None, whole_set });
     }
     ordered(afresh, direction, Now { boot_ms: 0, wall_ms: 0 }).map(|(.., plan)| Plan { whole_set, ..plan })
@@ -66,19 +66,19 @@ pub(crate) fn judge(verdict: &RepairVerdict, afresh: &Inspection, now: Now) -> R
     Ok(noted(record, &verdict.uid, verdict.direction.as_str(), verdict.evidence, now))
 }
 
-/// Where each member has its tables.
+/// Where each replica has its tables.
 pub(crate) fn held(afresh: &Inspection) -> Result<Vec<Holding>, Finding> {
-    let record = &afresh.slot.record;
-    let evidence = strategy::evidence(record, &afresh.members, BTreeMap::new());
-    holdings(record, &evidence, &afresh.members)
+    let record = &afresh.stored.record;
+    let evidence = strategy::evidence(record, &afresh.replicas, BTreeMap::new());
+    holdings(record, &evidence, &afresh.replicas)
 }
 
 fn ordered(afresh: &Inspection, direction: Direction, now: Now) -> Result<(Record, Plan), Finding> {
     // S-4: a further verdict gives a set's revert new attempts. It stays the set's, so that nobody turns it around.
-    let by = if is_ordered_by_set(&afresh.slot.record) { Orderer::Set } else { Orderer::Verdict };
-    let record = order(&afresh.slot.record, direction, by, afresh.digest(), now)?;
+    let by = if is_ordered_by_set(&afresh.stored.record) { Orderer::Set } else { Orderer::Verdict };
+    let record = order(&afresh.stored.record, direction, by, afresh.digest(), now)?;
     let held = held(afresh)?;
-    if afresh.slot.record.extension.repair.is_none() {
+    if afresh.stored.record.extension.repair.is_none() {
         has_stopped(afresh)?;
     }
     let mut next = record.clone();
@@ -97,7 +97,7 @@ fn ordered(afresh: &Inspection, direction: Direction, now: Now) -> Result<(Recor
 
 /// A statement that the servers are still working on is waited for, not repaired.
 fn has_stopped(afresh: &Inspection) -> Result<(), Finding> {
-    let record = &afresh.slot.record;
+    let record = &afresh.stored.record;
     let Some(open) = record.last_dispatch().filter(|dispatch| !dispatch.is_accounted()) else {
         return Ok(());
     };

@@ -1,7 +1,7 @@
 //! Judges a `Rebound` that keeps none of the bound servers. That is right for a cluster that has moved. For a clone on the same
 //! Keeper, it would take the control table away from the original (J-4).
 
-use crate::authority::control_table::FacadeBinding;
+use crate::authority::control_table::ControlTableBinding;
 use crate::observation::inventory::Inventory;
 use crate::record::RawRow;
 use crate::types::code::ErrorCode;
@@ -20,7 +20,7 @@ pub struct Takeover(Vec<ServerUuid>);
 impl Takeover {
     /// None if the binding row has a server of this inventory.
     pub fn of(binding: &RawRow, inventory: &Inventory) -> Option<Self> {
-        FacadeBinding::of(inventory).strangers(binding).map(Self)
+        ControlTableBinding::of(inventory).strangers(binding).map(Self)
     }
 
     /// `active` has the values of the ephemeral nodes by which servers show that they run. Each contains its server's UUID.

@@ -11,7 +11,7 @@ use publication_protocol::driver::ports::{Beside, FirstReads};
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{End, ObjectState, Tracker};
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use std::sync::Mutex;
 
 /// A read in any order counts `missed_rows` too few on one replica, as if that had fetched a part just afterwards.
@@ -22,9 +22,9 @@ struct Unordered {
 }
 
 impl FakeCatalog for Unordered {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
         self.calls.lock().unwrap().extend(ask.count_of.as_ref().map(|_| "in order"));
-        self.servers.members(ask).await
+        self.servers.replicas(ask).await
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
@@ -32,12 +32,12 @@ impl FakeCatalog for Unordered {
         self.servers.preflight(ask).await
     }
 
-    async fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> FirstReads {
+    async fn first_reads(&self, ask: &ReplicasAsk, beside: &Beside) -> FirstReads {
         let Some(preflight) = &beside.preflight else { return self.reads_in_order(ask, beside).await };
         let preflight = Some(self.servers.preflight(preflight).await);
         let mut found =
-            FirstReads { members: self.servers.members(ask).await, preflight, ..FirstReads::default() };
-        *found.members.members[1].count.as_mut().unwrap() -= self.missed_rows;
+            FirstReads { replicas: self.servers.replicas(ask).await, preflight, ..FirstReads::default() };
+        *found.replicas.replicas[1].count.as_mut().unwrap() -= self.missed_rows;
         self.calls.lock().unwrap().push("at once");
         found
     }

@@ -1,4 +1,4 @@
-//! B, C-9: every answer of members and every record that no publication may be built on, with its exact code and
+//! B, C-9: every answer of replicas and every record that no publication may be built on, with its exact code and
 //! words (the snapshots); and each of them costs reads alone, ever fewer.
 #![allow(clippy::panic, clippy::semicolon_if_nothing_returned)]
 
@@ -9,27 +9,27 @@ use publication_protocol::admission::preflight::{Policy, PreflightAnswer};
 use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Requeue};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
+use publication_protocol::observation::replicas::{ReplicaAnswer, ReplicasAnswer};
 use publication_protocol::record::{RawRow, VersionedRow};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Severity;
-use publication_protocol::types::limits::{MEMBERS_MAX, RECORD_BYTES_MAX};
+use publication_protocol::types::limits::{RECORD_BYTES_MAX, REPLICAS_MAX};
 use publication_protocol::types::phase::Phase;
 
-type Change = fn(&mut MembersAnswer);
+type Change = fn(&mut ReplicasAnswer);
 type BadInput = (&'static str, ErrorCode, Change);
 
 const PASSES: u32 = 8;
 
 /// Passes over a world that answers so, each later than the last; what the object says, which never changes.
-fn told(world: &World, name: &str, code: ErrorCode, answer: Option<&MembersAnswer>) -> String {
+fn told(world: &World, name: &str, code: ErrorCode, answer: Option<&ReplicasAnswer>) -> String {
     let mut memory = Memory::default();
     let (mut said, mut waited_ms) = (Vec::new(), 0);
     for pass in 1..=PASSES {
         let mut stepper = Stepper::with(world, &intent(), memory);
         let interesting = |call: &PortCall| {
-            matches!(call, PortCall::Members { .. } | PortCall::States(_) | PortCall::Finish(_))
+            matches!(call, PortCall::Replicas { .. } | PortCall::States(_) | PortCall::Finish(_))
         };
         let report = match (stepper.until(PortAnswer::Begin, interesting), answer) {
             (PortCall::Finish(report), _) => *report,
@@ -43,7 +43,7 @@ fn told(world: &World, name: &str, code: ErrorCode, answer: Option<&MembersAnswe
         let blocked = report.findings.iter().any(|f| f.severity == Severity::Block);
         assert_eq!(report.end == End::Stalled, blocked, "{name}: {report:?}");
         assert_eq!(report.findings[0].code, code, "{name}: {:?}", report.findings);
-        assert!(report.slot.is_none() && report.passed.is_empty(), "{name}");
+        assert!(report.stored.is_none() && report.passed.is_empty(), "{name}");
         let Requeue::AfterMs(ms) = report.requeue else { panic!("{name}: {:?}", report.requeue) };
         assert!(ms >= 200, "{name}: pass {pass} is followed after {ms} ms");
         waited_ms += ms;
@@ -74,10 +74,10 @@ fn told(world: &World, name: &str, code: ErrorCode, answer: Option<&MembersAnswe
 }
 
 /// Rows of several servers come in any order.
-fn as_it_comes(answer: &MembersAnswer, pass: u32) -> MembersAnswer {
+fn as_it_comes(answer: &ReplicasAnswer, pass: u32) -> ReplicasAnswer {
     let mut answer = answer.clone();
     if pass.is_multiple_of(2) {
-        answer.members.reverse();
+        answer.replicas.reverse();
         each(&mut answer, |m| m.view.reverse());
     }
     answer
@@ -92,12 +92,12 @@ fn all(inputs: &[BadInput]) -> String {
     inputs.iter().map(one).collect()
 }
 
-fn each(answer: &mut MembersAnswer, change: impl Fn(&mut MemberAnswer)) {
-    answer.members.iter_mut().for_each(change);
+fn each(answer: &mut ReplicasAnswer, change: impl Fn(&mut ReplicaAnswer)) {
+    answer.replicas.iter_mut().for_each(change);
 }
 
-fn second(answer: &mut MembersAnswer) -> &mut MemberAnswer {
-    &mut answer.members[1]
+fn second(answer: &mut ReplicasAnswer) -> &mut ReplicaAnswer {
+    &mut answer.replicas[1]
 }
 
 // proves: B-1, B-2, K07, K08, K09
@@ -109,7 +109,7 @@ fn clusters() {
     let said = all(&[
         ("no such cluster", UnsupportedTopology, |a| each(a, |m| m.view.clear())),
         ("too many replicas", UnsupportedTopology, |a| {
-            each(a, |m| m.view = view(MEMBERS_MAX as u32 + 1, 1));
+            each(a, |m| m.view = view(REPLICAS_MAX as u32 + 1, 1));
         }),
         ("a host twice", UnsupportedTopology, |a| each(a, |m| m.view[1].host = "h1".into())),
         ("a replica number twice", UnsupportedTopology, |a| each(a, |m| m.view[1].replica = 1)),
@@ -125,7 +125,7 @@ fn clusters() {
         ("a member is local twice", IncompleteInventory, |a| second(a).view[0].is_local = true),
         ("both members take one row", IncompleteInventory, |a| second(a).view = view(2, 1)),
         ("one server twice", IncompleteInventory, |a| second(a).server_uuid = server(1)),
-        ("a member is missing", IncompleteInventory, |a| drop(a.members.pop())),
+        ("a member is missing", IncompleteInventory, |a| drop(a.replicas.pop())),
         ("a load balancer", IncompleteInventory, |a| fails(a, ReadFailure::WrongServer)),
         ("an endpoint does not answer", EndpointUnavailable, |a| fails(a, ReadFailure::Unavailable)),
         ("an endpoint answers garbage", EndpointUnavailable, |a| fails(a, ReadFailure::Malformed)),
@@ -158,12 +158,12 @@ fn clusters() {
     insta::assert_snapshot!(said);
 }
 
-fn silent(answer: &mut MembersAnswer, silence: Silence) {
+fn silent(answer: &mut ReplicasAnswer, silence: Silence) {
     fails(answer, ReadFailure::NoAnswer(silence));
 }
 
-fn fails(answer: &mut MembersAnswer, failure: ReadFailure) {
-    answer.members.pop();
+fn fails(answer: &mut ReplicasAnswer, failure: ReadFailure) {
+    answer.replicas.pop();
     answer.failures.push(("h2:8443".into(), failure));
 }
 
@@ -196,17 +196,17 @@ fn kinds_of_objects() {
     insta::assert_snapshot!(said);
 }
 
-fn put(member: &mut MemberAnswer, name: &str, fact: TableFact) {
-    member.tables.insert(name.into(), fact);
+fn put(replica: &mut ReplicaAnswer, name: &str, fact: TableFact) {
+    replica.tables.insert(name.into(), fact);
 }
 
-fn put_each(answer: &mut MembersAnswer, name: &str, generation: u64) {
-    for (at, member) in (1..).zip(&mut answer.members) {
-        put(member, name, fact(generation, at));
+fn put_each(answer: &mut ReplicasAnswer, name: &str, generation: u64) {
+    for (at, replica) in (1..).zip(&mut answer.replicas) {
+        put(replica, name, fact(generation, at));
     }
 }
 
-fn spoilt(answer: &mut MembersAnswer, name: &str, spoil: fn(&mut String, &mut String, &mut Vec<String>)) {
+fn spoilt(answer: &mut ReplicasAnswer, name: &str, spoil: fn(&mut String, &mut String, &mut Vec<String>)) {
     each(answer, |m| {
         let Some(TableFact::Generation { identity, replica_name, path_macros }) = m.tables.get_mut(name)
         else {
@@ -216,7 +216,7 @@ fn spoilt(answer: &mut MembersAnswer, name: &str, spoil: fn(&mut String, &mut St
     });
 }
 
-fn differs(answer: &mut MembersAnswer, name: &str, change: fn(&mut GenerationIdentity)) {
+fn differs(answer: &mut ReplicasAnswer, name: &str, change: fn(&mut GenerationIdentity)) {
     let Some(TableFact::Generation { identity, .. }) = second(answer).tables.get_mut(name) else {
         panic!("a generation");
     };
@@ -275,8 +275,8 @@ fn generations() {
 fn health_and_rows() {
     use ErrorCode::{CandidateNotConverged, RowCountMismatch};
     fn health(
-        answer: &mut MembersAnswer,
-        spoil: fn(&mut publication_protocol::observation::members::Health),
+        answer: &mut ReplicasAnswer,
+        spoil: fn(&mut publication_protocol::observation::replicas::Health),
     ) {
         second(answer).health.iter_mut().for_each(spoil);
     }
@@ -326,9 +326,9 @@ fn records() {
         let mut row = record_in(Phase::Completed, 2).encode();
         spoil(&mut row);
         let world = World::new(2, true);
-        world.lock().slot.push(VersionedRow { row: row.clone(), version: 0 });
+        world.lock().stored.push(VersionedRow { row: row.clone(), version: 0 });
         said += &told(&world, name, ErrorCode::AuthorityMalformed, None);
-        assert_eq!(world.lock().slot[0].row, row, "never overwritten");
+        assert_eq!(world.lock().stored[0].row, row, "never overwritten");
     }
     insta::assert_snapshot!(said);
 }
@@ -338,7 +338,7 @@ fn records() {
 fn the_order_of_answers_changes_no_word_of_preflight() {
     let table = |name: &str| crate::support::facts::table("an", name);
     let obstacles = |answer: &mut PreflightAnswer| {
-        for facts in &mut answer.members {
+        for facts in &mut answer.replicas {
             facts.policies = ["b", "a"]
                 .map(|p| Policy { name: p.into(), table: TARGET.into(), effect: "1".into() })
                 .to_vec();
@@ -349,12 +349,12 @@ fn the_order_of_answers_changes_no_word_of_preflight() {
                 set.names.extend(["r9", "r8"].map(str::to_owned));
             }
         }
-        answer.members[1].server_version = "25.9".into();
+        answer.replicas[1].server_version = "25.9".into();
     };
     let turned = |answer: &mut PreflightAnswer| {
         obstacles(answer);
-        answer.members.reverse();
-        for facts in &mut answer.members {
+        answer.replicas.reverse();
+        for facts in &mut answer.replicas {
             facts.policies.reverse();
             facts.same_path.reverse();
             facts.tables.reverse();

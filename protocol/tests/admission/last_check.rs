@@ -1,4 +1,4 @@
-//! D-1 over answers of members: right before the dispatch everything must hold as PREPARED bound it.
+//! D-1 over answers of replicas: right before the dispatch everything must hold as PREPARED bound it.
 #![allow(clippy::panic)]
 
 use crate::admission::tables::Change;
@@ -21,16 +21,16 @@ fn right_before_the_dispatch_everything_must_hold_as_bound() {
     let changed: [(Change, &str); 5] = [
         (
             |a| {
-                for (at, member) in a.members.iter_mut().enumerate() {
-                    member.tables.insert(TARGET.into(), fact(7, at as u32 + 1));
+                for (at, replica) in a.replicas.iter_mut().enumerate() {
+                    replica.tables.insert(TARGET.into(), fact(7, at as u32 + 1));
                 }
             },
             "target: the table changed after",
         ),
         (
             |a| {
-                for (at, member) in a.members.iter_mut().enumerate() {
-                    member.tables.insert(CANDIDATE.into(), fact(7, at as u32 + 1));
+                for (at, replica) in a.replicas.iter_mut().enumerate() {
+                    replica.tables.insert(CANDIDATE.into(), fact(7, at as u32 + 1));
                 }
             },
             "candidate: the table changed after",
@@ -38,12 +38,12 @@ fn right_before_the_dispatch_everything_must_hold_as_bound() {
         (
             |a| {
                 let tables = [(TARGET, Some(OLD)), (CANDIDATE, Some(NEW))];
-                a.members = (1..=3).map(|at| answer(3, at, &tables)).collect();
+                a.replicas = (1..=3).map(|at| answer(3, at, &tables)).collect();
             },
             "the set of replicas changed",
         ),
-        (|a| a.members[0].health.iter_mut().for_each(|h| h.queue_size = 1), "queue_size"),
-        (|a| a.members.iter_mut().for_each(|m| m.count = Some(11)), "11 counted"),
+        (|a| a.replicas[0].health.iter_mut().for_each(|h| h.queue_size = 1), "queue_size"),
+        (|a| a.replicas.iter_mut().for_each(|m| m.count = Some(11)), "11 counted"),
     ];
     for (change, named) in changed {
         match again(change) {
@@ -54,10 +54,10 @@ fn right_before_the_dispatch_everything_must_hold_as_bound() {
     let unreadable: [Change; 3] = [
         |a| a.failures.push(("h2:9000".into(), ReadFailure::Unavailable)),
         |a| {
-            a.members.pop();
+            a.replicas.pop();
         },
         |a| {
-            a.members[1].tables.remove(CANDIDATE);
+            a.replicas[1].tables.remove(CANDIDATE);
         },
     ];
     for change in unreadable {

@@ -9,7 +9,7 @@ use crate::support::facts::unobstructed;
 use crate::support::stepper::tables_read;
 use publication_protocol::admission::preflight::{Policy, PreflightAnswer};
 use publication_protocol::authority::Mutation;
-use publication_protocol::authority::control_table::{FacadeBinding, FacadeSeen};
+use publication_protocol::authority::control_table::{ControlTableBinding, ControlTableSeen};
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::intent::Intent;
@@ -18,7 +18,7 @@ use publication_protocol::driver::{
 };
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::record::{Ending, Recent, Record, VersionedRow};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
@@ -39,7 +39,7 @@ fn first(
     intent: &Intent,
     read: &AuthorityRead,
     gone: Option<bool>,
-    members: &MembersAnswer,
+    replicas: &ReplicasAnswer,
     preflight: &PreflightAnswer,
 ) -> First {
     let mut driver = Driver::new(intent.clone(), Memory::default());
@@ -48,7 +48,7 @@ fn first(
         let tick = Tick { now: now(1), random: random(1), stopping: false };
         input = match driver.step(input, &tick) {
             PortCall::ReadRecord(_) => PortAnswer::Record(read.clone()),
-            PortCall::Members { .. } | PortCall::States(_) => tables_read(members.clone()),
+            PortCall::Replicas { .. } | PortCall::States(_) => tables_read(replicas.clone()),
             PortCall::Examine(Read::Preflight(_)) => {
                 PortAnswer::Examined(Answer::Preflight(preflight.clone()))
             }
@@ -62,19 +62,19 @@ fn first(
     }
 }
 
-fn slot(record: Option<&Record>) -> AuthorityRead {
+fn stored(record: Option<&Record>) -> AuthorityRead {
     let row = record.map(|record| VersionedRow { row: record.encode(), version: 7 });
-    let facade = |n| (server(n), FacadeSeen::of("publication", root(), &inventory(2)));
+    let control_table = |n| (server(n), ControlTableSeen::of("publication", root(), &inventory(2)));
     AuthorityRead {
         rows: vec![(server(1), row.clone()), (server(2), row)],
-        facades: vec![facade(1), facade(2)],
+        control_tables: vec![control_table(1), control_table(2)],
         failures: vec![],
     }
 }
 
-fn slots() -> Vec<AuthorityRead> {
-    let mut slots: Vec<AuthorityRead> = vec![slot(None)];
-    slots.extend(Phase::ALL.iter().map(|phase| slot(Some(&record_in(*phase, 2)))));
+fn records() -> Vec<AuthorityRead> {
+    let mut records: Vec<AuthorityRead> = vec![stored(None)];
+    records.extend(Phase::ALL.iter().map(|phase| stored(Some(&record_in(*phase, 2)))));
     for ending in [Ending::Completed, Ending::Released, Ending::Abandoned] {
         let mut over = record_in(Phase::Released, 2);
         over.operation = intent_of("uid-3", names()).operation;
@@ -88,41 +88,42 @@ fn slots() -> Vec<AuthorityRead> {
             final_version: 3,
             receipt: None,
         });
-        slots.push(slot(Some(&over)));
+        records.push(stored(Some(&over)));
     }
-    slots.extend(wrong_facades());
-    let mut unread = slot(None);
+    records.extend(wrong_facades());
+    let mut unread = stored(None);
     unread.failures.push((String::from("h2:8443"), ReadFailure::Unavailable));
-    let mut malformed = slot(Some(&record_in(Phase::Completed, 2)));
+    let mut malformed = stored(Some(&record_in(Phase::Completed, 2)));
     for (_, row) in &mut malformed.rows {
         if let Some(row) = row {
             row.row.payload.push(' ');
         }
     }
-    let mut differing = slot(Some(&record_in(Phase::Completed, 2)));
+    let mut differing = stored(Some(&record_in(Phase::Completed, 2)));
     differing.rows[1].1 = None;
-    slots.extend([unread, malformed, differing]);
-    slots
+    records.extend([unread, malformed, differing]);
+    records
 }
 
 /// B-5: made anew, bound to others, not bound, or not the same everywhere.
 fn wrong_facades() -> Vec<AuthorityRead> {
-    let mut other_root = slot(None);
-    other_root.facades[1].1 = FacadeSeen::of("publication", RootId::draw(&random(3)), &inventory(2));
-    let mut differing = slot(None);
-    differing.facades[1].1.binding = None;
-    let mut hidden = slot(None);
-    hidden.facades[0].1.table = None;
-    let everywhere = |binding: Option<FacadeBinding>| {
-        let mut read = slot(None);
-        for (_, seen) in &mut read.facades {
+    let mut other_root = stored(None);
+    other_root.control_tables[1].1 =
+        ControlTableSeen::of("publication", RootId::draw(&random(3)), &inventory(2));
+    let mut differing = stored(None);
+    differing.control_tables[1].1.binding = None;
+    let mut hidden = stored(None);
+    hidden.control_tables[0].1.table = None;
+    let everywhere = |binding: Option<ControlTableBinding>| {
+        let mut read = stored(None);
+        for (_, seen) in &mut read.control_tables {
             seen.binding = binding.as_ref().map(|b| VersionedRow { row: b.encode(), version: 3 });
         }
         read
     };
-    let bound = FacadeBinding::of(&inventory(2));
-    let elsewhere = FacadeBinding { cluster: "other".into(), ..bound };
-    let others = FacadeBinding::of(&inventory(3));
+    let bound = ControlTableBinding::of(&inventory(2));
+    let elsewhere = ControlTableBinding { cluster: "other".into(), ..bound };
+    let others = ControlTableBinding::of(&inventory(3));
     vec![
         other_root,
         differing,
@@ -133,19 +134,19 @@ fn wrong_facades() -> Vec<AuthorityRead> {
     ]
 }
 
-fn members() -> Vec<MembersAnswer> {
+fn replicas() -> Vec<ReplicasAnswer> {
     let mut missing = admissible(2);
-    missing.members[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
+    missing.replicas[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
     let mut unhealthy = admissible(2);
-    unhealthy.members[0].health.as_mut().expect("health").queue_size = 3;
+    unhealthy.replicas[0].health.as_mut().expect("health").queue_size = 3;
     let mut counts = admissible(2);
-    counts.members[1].count = Some(9);
+    counts.replicas[1].count = Some(9);
     let silent =
-        MembersAnswer { members: vec![], failures: vec![("h1:8443".into(), ReadFailure::Unavailable)] };
+        ReplicasAnswer { replicas: vec![], failures: vec![("h1:8443".into(), ReadFailure::Unavailable)] };
     let absent_target = {
         let mut answer = admissible(2);
-        for member in &mut answer.members {
-            member.tables.insert(TARGET.into(), TableFact::Absent);
+        for replica in &mut answer.replicas {
+            replica.tables.insert(TARGET.into(), TableFact::Absent);
         }
         answer
     };
@@ -153,21 +154,21 @@ fn members() -> Vec<MembersAnswer> {
 }
 
 /// With what preflight answers: mostly nothing in the way.
-fn seen() -> Vec<(MembersAnswer, PreflightAnswer)> {
-    let with = |target: bool| move |answer: MembersAnswer| (answer, unobstructed(2, target));
-    let mut members = members();
-    let absent_target = members.pop();
-    let mut seen: Vec<_> = members.into_iter().map(with(true)).collect();
+fn seen() -> Vec<(ReplicasAnswer, PreflightAnswer)> {
+    let with = |target: bool| move |answer: ReplicasAnswer| (answer, unobstructed(2, target));
+    let mut replicas = replicas();
+    let absent_target = replicas.pop();
+    let mut seen: Vec<_> = replicas.into_iter().map(with(true)).collect();
     seen.extend(absent_target.map(with(false)));
     let mut depended_on = unobstructed(2, true);
-    depended_on.members[0].policies.push(Policy {
+    depended_on.replicas[0].policies.push(Policy {
         name: "p".into(),
         table: TARGET.into(),
         effect: "1".into(),
     });
     let mut warned = unobstructed(2, true);
-    warned.members[1].server_version = "25.9".into();
-    let silent = PreflightAnswer { members: vec![], ..unobstructed(2, true) };
+    warned.replicas[1].server_version = "25.9".into();
+    let silent = PreflightAnswer { replicas: vec![], ..unobstructed(2, true) };
     seen.extend([depended_on, warned, silent].map(|facts| (admissible(2), facts)));
     seen
 }
@@ -178,7 +179,7 @@ fn a_review_says_what_a_pass_does() {
     let mut taken = 0;
     let expired = Intent { deadline_passed: true, ..intent_of("uid-2", names()) };
     for intent in [intent(), intent_of("uid-2", names()), expired] {
-        for read in slots() {
+        for read in records() {
             for gone in [None, Some(false), Some(true)] {
                 for (answer, facts) in seen() {
                     let shown = review(&intent, &read, gone, &answer, Some(&facts));
@@ -209,24 +210,24 @@ fn a_review_says_what_a_pass_does() {
 // proves: B-7
 #[test]
 fn a_review_gives_all_findings_at_once() {
-    let held = slot(Some(&record_in(Phase::InProgress, 2)));
+    let held = stored(Some(&record_in(Phase::InProgress, 2)));
     let mut answer = admissible(2);
-    answer.members[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
+    answer.replicas[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
     let shown = review(&intent_of("uid-2", names()), &held, None, &answer, None);
     let rules: Vec<&str> = shown.findings.iter().map(|f| f.rule).collect();
     assert_eq!((shown.standing, rules), (Standing::Held, vec!["B-7", "C-8"]));
     assert_eq!(shown.findings[0].code.as_str(), "CANDIDATE_INVALID");
 }
 
-/// Another operation's swap has reached one member so far: there is nothing that a person should mend by hand.
+/// Another operation's swap has reached one replica so far: there is nothing that a person should mend by hand.
 // proves: C-8
 #[test]
 fn a_target_that_is_being_swapped_is_only_waited_for() {
     let mut answer = admissible(2);
-    answer.members[1].tables.insert(TARGET.into(), fact(ALIEN, 2));
+    answer.replicas[1].tables.insert(TARGET.into(), fact(ALIEN, 2));
     let shown = |phase| {
         let shown =
-            review(&intent_of("uid-2", names()), &slot(Some(&record_in(phase, 2))), None, &answer, None);
+            review(&intent_of("uid-2", names()), &stored(Some(&record_in(phase, 2))), None, &answer, None);
         shown.findings.iter().map(|f| f.code.as_str()).collect::<Vec<_>>()
     };
     assert_eq!(shown(Phase::InProgress), ["AUTHORITY_CONFLICT"]);
@@ -238,17 +239,17 @@ fn a_target_that_is_being_swapped_is_only_waited_for() {
 // proves: D-1, G-3
 #[test]
 fn an_object_never_brings_back_what_it_was_to_replace() {
-    let mut members = admissible(2);
-    for (member, at) in members.members.iter_mut().zip(1..) {
-        member.tables.insert(TARGET.into(), fact(NEW, at));
-        member.tables.insert(CANDIDATE.into(), fact(OLD, at));
+    let mut replicas = admissible(2);
+    for (replica, at) in replicas.replicas.iter_mut().zip(1..) {
+        replica.tables.insert(TARGET.into(), fact(NEW, at));
+        replica.tables.insert(CANDIDATE.into(), fact(OLD, at));
     }
     let preflight = unobstructed(2, true);
     let found = |intent: &Intent, record: Option<&Record>| {
-        let read = slot(record);
-        let told = review(intent, &read, None, &members, Some(&preflight)).findings;
+        let read = stored(record);
+        let told = review(intent, &read, None, &replicas, Some(&preflight)).findings;
         let drift = |findings: &[Finding]| findings.iter().any(|f| f.code == ErrorCode::IdentityDrift);
-        match first(intent, &read, None, &members, &preflight) {
+        match first(intent, &read, None, &replicas, &preflight) {
             First::Takes => drift(&told),
             First::Ends(report) => {
                 assert!(report.end == End::Stalled && drift(&report.findings) && drift(&told), "{report:?}");
@@ -279,17 +280,17 @@ fn an_object_never_brings_back_what_it_was_to_replace() {
 #[test]
 fn a_candidate_below_the_path_of_what_was_replaced_last_is_refused() {
     let found = |path: &str, last: Option<&Record>| {
-        let mut members = admissible(2);
-        for (member, at) in members.members.iter_mut().zip(1..) {
+        let mut replicas = admissible(2);
+        for (replica, at) in replicas.replicas.iter_mut().zip(1..) {
             let mut candidate = fact(ALIEN, at);
             if let TableFact::Generation { identity, .. } = &mut candidate {
                 identity.zookeeper_path = path.into();
             }
-            member.tables.insert(TARGET.into(), fact(NEW, at));
-            member.tables.insert(CANDIDATE.into(), candidate);
+            replica.tables.insert(TARGET.into(), fact(NEW, at));
+            replica.tables.insert(CANDIDATE.into(), candidate);
         }
         let intent = intent_of("uid-2", names());
-        match first(&intent, &slot(last), None, &members, &unobstructed(2, true)) {
+        match first(&intent, &stored(last), None, &replicas, &unobstructed(2, true)) {
             First::Takes => None,
             First::Ends(report) => Some((report.findings[0].code, report.findings[0].rule)),
             First::Observes => panic!("nothing is under way"),

@@ -14,7 +14,7 @@ use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::record::VersionedRow;
 use publication_protocol::types::code::ErrorCode;
 
@@ -22,8 +22,8 @@ use publication_protocol::types::code::ErrorCode;
 pub struct Dated<F>(pub Worker, pub F);
 
 impl<F: Fn() -> Creations + Sync> FakeCatalog for Dated<F> {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.0.members(ask).await
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        self.0.replicas(ask).await
     }
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         self.0.preflight(ask).await
@@ -125,13 +125,13 @@ fn an_age_that_is_not_known_publishes_nothing_and_fails_nothing() {
 #[test]
 fn a_swap_by_another_operator_does_not_make_its_own_candidate_stale() {
     let world = World::new(2, true);
-    for member in &mut world.lock().members {
-        member.tables.extend([(TARGET.to_owned(), NEW), (CANDIDATE.to_owned(), OLD)]);
+    for replica in &mut world.lock().replicas {
+        replica.tables.extend([(TARGET.to_owned(), NEW), (CANDIDATE.to_owned(), OLD)]);
     }
     // The record was read before that operator took it.
     let taken = || {
         let row = build::record_in(publication_protocol::types::phase::Phase::InProgress, 2).encode();
-        world.lock().slot.push(VersionedRow { row, version: 2 });
+        world.lock().stored.push(VersionedRow { row, version: 2 });
         created(&[(OLD, 10, Some(1)), (NEW, 20, Some(2))])
     };
     assert_eq!(pass(&world, true, taken).end, End::Waiting);

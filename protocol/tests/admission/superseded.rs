@@ -16,7 +16,7 @@ fn asking() -> Intent {
     intent_of("uid-1", Names::new("c", "db", TARGET, "t__pub_2").expect("names"))
 }
 
-/// What another object left in the slot.
+/// What another object left in the record.
 fn left(phase: Phase, created_ms: u64, kube_uid: &str) -> Record {
     let mut record = record_in(phase, 2);
     record.operation = intent_of("uid-2", names()).operation;
@@ -27,10 +27,10 @@ fn left(phase: Phase, created_ms: u64, kube_uid: &str) -> Record {
 
 fn pass_over(record: &Record) -> (World, Report) {
     let world = World::new(2, true);
-    world.lock().slot.push(VersionedRow { row: record.encode(), version: 0 });
-    for member in &mut world.lock().members {
-        member.tables.remove(CANDIDATE);
-        member.tables.insert("t__pub_2".into(), NEW);
+    world.lock().stored.push(VersionedRow { row: record.encode(), version: 0 });
+    for replica in &mut world.lock().replicas {
+        replica.tables.remove(CANDIDATE);
+        replica.tables.insert("t__pub_2".into(), NEW);
     }
     let report = one(&world, &asking(), Memory::default()).expect("no crash");
     (world, report)
@@ -78,12 +78,12 @@ fn only_a_newer_publication_of_the_same_kubernetes_cluster_stands_in_the_way() {
     }
 }
 
-/// Another operation holds the slot now, and lists ours as released.
+/// Another operation holds the record now, and lists ours as released.
 fn taken(world: &World) {
-    let version = world.lock().slot.last().expect("a row").version + 1;
+    let version = world.lock().stored.last().expect("a row").version + 1;
     let mut others = left(Phase::InProgress, owner().created_ms, "kube-1");
     others.payload.recent = record_in(Phase::Released, 2).recent_with_self(version);
-    world.lock().slot.push(VersionedRow { row: others.encode(), version });
+    world.lock().stored.push(VersionedRow { row: others.encode(), version });
 }
 
 // proves: C-8, F-2
@@ -99,10 +99,10 @@ fn who_finds_another_operation_in_its_slot_does_not_judge_it() {
     assert_eq!((report.end, report.requeue, report.class), (End::Waiting, Requeue::Now, None));
     assert_eq!(world.counts().scans, 2, "N-7, and the observation that is discarded");
     // The same between the two reads of one observation.
-    world.lock().slot.pop();
+    world.lock().stored.pop();
     let mut stepper = Stepper::new(&world, &intent());
-    let members = stepper.until(PortAnswer::Begin, reads_tables);
-    let seen = stepper.perform(members);
+    let replicas = stepper.until(PortAnswer::Begin, reads_tables);
+    let seen = stepper.perform(replicas);
     taken(&world);
     let report = stepper.finish(seen);
     assert_eq!((report.end, report.requeue, report.class), (End::Waiting, Requeue::Now, None));

@@ -1,4 +1,4 @@
-//! B over answers of members: each wrong input gives its finding, with member and field named. And D-1.
+//! B over answers of replicas: each wrong input gives its finding, with replica and field named. And D-1.
 #![allow(clippy::panic, clippy::semicolon_if_nothing_returned, clippy::type_complexity)]
 
 use crate::support::build::{
@@ -9,15 +9,15 @@ use publication_protocol::admission::revalidation::{Revalidation, revalidate};
 use publication_protocol::admission::{Admitted, admit, unhealthy};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::generation::{NotAGeneration, TableFact};
-use publication_protocol::observation::members::{Health, MembersAnswer};
-use publication_protocol::record::MemberTables;
+use publication_protocol::observation::replicas::{Health, ReplicasAnswer};
+use publication_protocol::record::ReplicaTables;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::identity::{RowExpectation, TableUuid};
 use publication_protocol::types::phase::Phase;
 use publication_protocol::types::remedies::{CANDIDATE_DIFFERS, TARGET_DIFFERS};
 
-pub type Change = fn(&mut MembersAnswer);
+pub type Change = fn(&mut ReplicasAnswer);
 
 fn judged(change: Change) -> Result<Admitted, Vec<Finding>> {
     let mut answer = admissible(2);
@@ -49,23 +49,23 @@ fn refused(cases: &[(Change, ErrorCode, &'static str, Severity, &[&str])]) {
 #[test]
 fn what_is_admitted_is_bound() {
     let bound = judged(|_| {}).expect("admitted");
-    let tables = MemberTables { predecessor: Some(generation(OLD)), desired: generation(NEW) };
+    let tables = ReplicaTables { predecessor: Some(generation(OLD)), desired: generation(NEW) };
     assert_eq!(Some(bound), Admitted::of(inventory(2), vec![tables; 2], 10));
     let absent = judged(|a| {
-        a.members.iter_mut().for_each(|m| {
+        a.replicas.iter_mut().for_each(|m| {
             m.tables.insert(TARGET.into(), TableFact::Absent);
         })
     });
     assert_eq!(absent.expect("admitted").predecessor, None);
     // K08: numbers 1 and 3 are accepted; rows in any order give the same binding.
     let gap = judged(|a| {
-        for member in &mut a.members {
-            member.view[1].replica = 3;
-            member.view.reverse();
+        for replica in &mut a.replicas {
+            replica.view[1].replica = 3;
+            replica.view.reverse();
         }
-        a.members.reverse();
+        a.replicas.reverse();
     });
-    assert_eq!(gap.expect("admitted").inventory.members[1].replica, 3);
+    assert_eq!(gap.expect("admitted").inventory.replicas[1].number, 3);
 }
 
 // proves: B-7
@@ -90,44 +90,44 @@ fn wrong_topologies_k07_k08() {
         refused(&[(change, code, rule, Block, named)])
     };
     block(
-        |a| a.members.iter_mut().for_each(|m| m.view[1].replica = 1),
+        |a| a.replicas.iter_mut().for_each(|m| m.view[1].replica = 1),
         UnsupportedTopology,
         "B-1",
         &["listed twice"],
     );
     block(
-        |a| a.members.iter_mut().for_each(|m| m.view[1].host = "h1".into()),
+        |a| a.replicas.iter_mut().for_each(|m| m.view[1].host = "h1".into()),
         UnsupportedTopology,
         "B-1",
         &["h1:9000"],
     );
-    let off: Change = |a| a.members.iter_mut().for_each(|m| m.view[0].internal_replication = Some(false));
+    let off: Change = |a| a.replicas.iter_mut().for_each(|m| m.view[0].internal_replication = Some(false));
     block(off, UnsupportedTopology, "B-1", &["internal_replication"]);
-    let lacking: Change = |a| a.members.iter_mut().for_each(|m| m.view[0].internal_replication = None);
+    let lacking: Change = |a| a.replicas.iter_mut().for_each(|m| m.view[0].internal_replication = None);
     block(lacking, UnsupportedTopology, "B-1", &["internal_replication"]);
     block(
-        |a| a.members.iter_mut().for_each(|m| m.view.clear()),
+        |a| a.replicas.iter_mut().for_each(|m| m.view.clear()),
         UnsupportedTopology,
         "B-1",
         &["clusterName"],
     );
-    let knows_nothing: Change = |a| a.members[0].view.clear();
+    let knows_nothing: Change = |a| a.replicas[0].view.clear();
     block(knows_nothing, IncompleteInventory, "B-1", &["000000000001", "has a different system.clusters"]);
-    block(|a| a.members[1].view[0].port = 9440, IncompleteInventory, "B-1", &["000000000002"]);
+    block(|a| a.replicas[1].view[0].port = 9440, IncompleteInventory, "B-1", &["000000000002"]);
     block(
-        |a| a.members[1].view[1].is_local = false,
+        |a| a.replicas[1].view[1].is_local = false,
         IncompleteInventory,
         "B-1",
         &["h2:9000 (replica 2", "000000000002", "is_local"],
     );
     block(
-        |a| a.members[1].view[0].is_local = true,
+        |a| a.replicas[1].view[0].is_local = true,
         IncompleteInventory,
         "B-1",
         &["000000000002", "2 is_local rows"],
     );
     let twice: Change = |a| {
-        a.members.iter_mut().for_each(|m| {
+        a.replicas.iter_mut().for_each(|m| {
             let again = m.view[0].clone();
             m.view.push(again);
         })
@@ -149,17 +149,17 @@ fn partial_duplicate_and_failed_answers_are_no_evidence_k09() {
         AccessDenied, AuthorityUnavailable, CapabilityMissing, EndpointUnavailable, IncompleteInventory,
     };
     let missing = found(|a| {
-        a.members.pop();
+        a.replicas.pop();
     });
     assert_eq!((missing.code, missing.rule), (IncompleteInventory, "B-2"));
     assert_eq!(missing.message, "1 of 2 replicas responded; no server responded as h2:9000 (replica 2)");
-    let twice = found(|a| a.members[1].server_uuid = server(1));
+    let twice = found(|a| a.replicas[1].server_uuid = server(1));
     assert!(
         twice.message.contains("(h1:9000 (replica 1), h2:9000 (replica 2)) responded twice"),
         "{twice:?}"
     );
-    // Both take the first row for themselves: the second row's member never answered.
-    let one_row = found(|a| a.members[1].view.iter_mut().for_each(|row| row.is_local = row.replica == 1));
+    // Both take the first row for themselves: the second row's replica never answered.
+    let one_row = found(|a| a.replicas[1].view.iter_mut().for_each(|row| row.is_local = row.replica == 1));
     assert_eq!((one_row.code, one_row.rule), (IncompleteInventory, "B-2"), "{one_row:?}");
     for (failure, code, severity) in [
         (ReadFailure::Unavailable, EndpointUnavailable, Severity::Wait),
@@ -185,8 +185,8 @@ fn partial_duplicate_and_failed_answers_are_no_evidence_k09() {
         assert!(findings[0].message.contains("h2:9000"));
     }
     let silent = found(|a| {
-        a.members[1].tables.remove(TARGET);
-        a.members[0].tables.remove(TARGET);
+        a.replicas[1].tables.remove(TARGET);
+        a.replicas[0].tables.remove(TARGET);
     });
     assert_eq!((silent.rule, silent.severity), ("B-2", Severity::Wait), "not said is not absent");
 }
@@ -198,17 +198,17 @@ fn wrong_objects_k18() {
     let h2 = "h2:9000 (replica 2)";
     for engine in ["Shared", "Ordinary", "Lazy"] {
         let mut answer = admissible(2);
-        answer.members[1].database_engine = Some(engine.into());
+        answer.replicas[1].database_engine = Some(engine.into());
         let findings =
             admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer).expect_err(engine);
         assert_eq!((findings[0].code, findings[0].rule), (TargetInvalid, "B-3"));
         assert!(findings[0].message.contains(h2) && findings[0].message.contains(engine));
     }
-    assert!(found(|a| a.members[1].database_engine = None).message.contains("does not exist"));
+    assert!(found(|a| a.replicas[1].database_engine = None).message.contains("does not exist"));
     for kind in ["View", "Distributed", "MergeTree", "Dictionary"] {
         for (name, code) in [(TARGET, TargetInvalid), (CANDIDATE, CandidateInvalid)] {
             let mut answer = admissible(2);
-            answer.members[1]
+            answer.replicas[1]
                 .tables
                 .insert(name.into(), TableFact::Other(NotAGeneration::Engine(kind.into())));
             let findings = admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer)
@@ -218,17 +218,17 @@ fn wrong_objects_k18() {
         }
     }
     let some_only = found(|a| {
-        a.members[1].tables.insert(TARGET.into(), TableFact::Absent);
+        a.replicas[1].tables.insert(TARGET.into(), TableFact::Absent);
     });
     assert!(some_only.code == TargetInvalid && some_only.message.contains("missing on h2:9000 (replica 2)"));
     let none = found(|a| {
-        a.members[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
+        a.replicas[1].tables.insert(CANDIDATE.into(), TableFact::Absent);
     });
     assert!(none.code == CandidateInvalid && none.message.contains("missing on h2:9000 (replica 2)"));
 }
 
-fn another_uuid(answer: &mut MembersAnswer, name: &str) {
-    let Some(TableFact::Generation { identity, .. }) = answer.members[1].tables.get_mut(name) else {
+fn another_uuid(answer: &mut ReplicasAnswer, name: &str) {
+    let Some(TableFact::Generation { identity, .. }) = answer.replicas[1].tables.get_mut(name) else {
         panic!("a generation")
     };
     identity.uuid = TableUuid::parse("11111111-0000-0000-0000-00000000000f").expect("a UUID");
@@ -242,7 +242,7 @@ fn mixed_and_colliding_generations_k04_k27() {
         refused(&[(change, code, "B-7", Severity::Block, named)]);
     };
     let mixed: Change = |a| {
-        a.members[1].tables.insert(TARGET.into(), fact(7, 2));
+        a.replicas[1].tables.insert(TARGET.into(), fact(7, 2));
     };
     // K27: left by another tool; who has what is said.
     const UUIDS: &[&str] = &[
@@ -263,13 +263,13 @@ fn mixed_and_colliding_generations_k04_k27() {
         );
     }
     let mixed: Change = |a| {
-        a.members[1].tables.insert(CANDIDATE.into(), fact(7, 2));
+        a.replicas[1].tables.insert(CANDIDATE.into(), fact(7, 2));
     };
     block(mixed, CandidateInvalid, &["replica 2", "not the same table"]);
     assert_eq!(found(mixed).remedy, Some(CANDIDATE_DIFFERS), "it can be built anew");
     let same: Change = |a| {
-        for (at, member) in a.members.iter_mut().enumerate() {
-            member.tables.insert(CANDIDATE.into(), fact(OLD, at as u32 + 1));
+        for (at, server) in a.replicas.iter_mut().enumerate() {
+            server.tables.insert(CANDIDATE.into(), fact(OLD, at as u32 + 1));
         }
     };
     block(same, CandidateInvalid, &["target itself"]);
@@ -291,7 +291,7 @@ fn mixed_and_colliding_generations_k04_k27() {
     block(renames, CandidateInvalid, &["{table}", "{uuid}"]);
     // The target is renamed as well, by the exchange and by the retire step.
     let renames: Change = |a| {
-        a.members.iter_mut().for_each(|m| {
+        a.replicas.iter_mut().for_each(|m| {
             m.tables.get_mut(TARGET).into_iter().for_each(with_table_macro);
         })
     };
@@ -303,9 +303,9 @@ fn with_table_macro(fact: &mut TableFact) {
     path_macros.push("{table}".into());
 }
 
-fn spoil_candidates(answer: &mut MembersAnswer, spoil: fn(&mut TableFact)) {
-    for member in &mut answer.members {
-        member.tables.get_mut(CANDIDATE).into_iter().for_each(spoil);
+fn spoil_candidates(answer: &mut ReplicasAnswer, spoil: fn(&mut TableFact)) {
+    for replica in &mut answer.replicas {
+        replica.tables.get_mut(CANDIDATE).into_iter().for_each(spoil);
     }
 }
 
@@ -328,7 +328,7 @@ fn every_field_of_an_unhealthy_candidate_is_named_k25() {
     assert_eq!(unhealthy(&unwritten, 2), None, "no log to be behind of");
     for (spoil, field) in cases {
         let mut answer = admissible(2);
-        spoil(answer.members[1].health.as_mut().expect("health"));
+        spoil(answer.replicas[1].health.as_mut().expect("health"));
         let findings =
             admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer).expect_err(field);
         let [finding] = findings.as_slice() else { panic!("{findings:?}") };
@@ -344,12 +344,12 @@ fn every_field_of_an_unhealthy_candidate_is_named_k25() {
 #[test]
 fn a_replica_outside_of_the_cluster_is_preflights_matter_and_releases_at_d1() {
     let extra: Change = |a| {
-        let health = a.members[1].health.as_mut().expect("health");
+        let health = a.replicas[1].health.as_mut().expect("health");
         (health.total_replicas, health.active_replicas) = (3, 3);
     };
     assert!(judged(extra).is_ok());
     // Its server is gone for good: nothing makes it active again.
-    let dead: Change = |a| a.members[1].health.as_mut().expect("health").total_replicas = 3;
+    let dead: Change = |a| a.replicas[1].health.as_mut().expect("health").total_replicas = 3;
     assert!(judged(dead).is_ok());
     let mut answer = admissible(2);
     extra(&mut answer);
@@ -365,12 +365,12 @@ fn a_replica_outside_of_the_cluster_is_preflights_matter_and_releases_at_d1() {
 // proves: B-8
 #[test]
 fn rows_must_be_counted_everywhere_and_meet_the_expectation() {
-    let off = found(|a| a.members[1].count = Some(9));
+    let off = found(|a| a.replicas[1].count = Some(9));
     assert_eq!((off.code, off.severity), (ErrorCode::RowCountMismatch, Severity::Wait));
     assert!(off.message.contains("9 counted on h2:9000 (replica 2)") && off.message.contains("exactly 10"));
-    // What was not read is not fine, on any one member.
+    // What was not read is not fine, on any one replica.
     for unread in
-        [(|a: &mut MembersAnswer| a.members[1].health = None) as Change, |a| a.members[1].count = None]
+        [(|a: &mut ReplicasAnswer| a.replicas[1].health = None) as Change, |a| a.replicas[1].count = None]
     {
         let finding = found(unread);
         assert_eq!((finding.code, finding.severity), (ErrorCode::CandidateNotConverged, Severity::Wait));
@@ -378,7 +378,7 @@ fn rows_must_be_counted_everywhere_and_meet_the_expectation() {
     }
     let between = |counts: [u64; 2]| {
         let mut answer = admissible(2);
-        answer.members.iter_mut().zip(counts).for_each(|(m, count)| m.count = Some(count));
+        answer.replicas.iter_mut().zip(counts).for_each(|(m, count)| m.count = Some(count));
         let rows = RowExpectation::Between { min: 5, max: Some(10) };
         admit(&names(), rows, false, &Terms::default(), &answer).map(|b| b.row_count).map_err(|f| f[0].code)
     };

@@ -133,7 +133,7 @@ fn only_a_rollback_past_a_rebuild_is_refused() {
         publish(&world, CANDIDATE, &terms, Vec::new);
         if is_rebuild {
             let mut inner = world.lock();
-            let row = &mut inner.slot.last_mut().unwrap().row;
+            let row = &mut inner.stored.last_mut().unwrap().row;
             let rebuild = format!(r#""rebuild":{{"uid":"u","proof":"{}"}},"loads""#, Digest::of_bytes(b""));
             row.payload = row.payload.replace(r#""loads""#, &rebuild);
             row.payload_sha256 = Digest::of_bytes(row.payload.as_bytes()).to_string();

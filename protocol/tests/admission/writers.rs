@@ -7,7 +7,7 @@ use crate::support::run::until_quiet;
 use crate::support::stepper::{Stepper, reads_tables};
 use crate::support::world::World;
 use publication_protocol::admission::activity::{
-    ActivityAnswer, Forwarder, MemberActivity, QueuedInsert, RunningQuery, judge,
+    ActivityAnswer, Forwarder, QueuedInsert, ReplicaActivity, RunningQuery, judge,
 };
 use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Report};
 use publication_protocol::observation::failure::ReadFailure;
@@ -15,11 +15,11 @@ use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::phase::Phase;
 
-/// The findings when the second member reports this.
-fn judged(change: impl FnOnce(&mut MemberActivity)) -> Vec<Finding> {
-    let mut members = vec![MemberActivity::idle(server(1)), MemberActivity::idle(server(2))];
-    change(&mut members[1]);
-    judge(&names(), &inventory(2), &ActivityAnswer { members, failures: vec![] })
+/// The findings when the second replica reports this.
+fn judged(change: impl FnOnce(&mut ReplicaActivity)) -> Vec<Finding> {
+    let mut replicas = vec![ReplicaActivity::idle(server(1)), ReplicaActivity::idle(server(2))];
+    change(&mut replicas[1]);
+    judge(&names(), &inventory(2), &ActivityAnswer { replicas, failures: vec![] })
 }
 
 /// `@` stands for the candidate's name.
@@ -43,10 +43,10 @@ fn pass(world: &World) -> Report {
 }
 
 fn write(world: &World, table: &str) {
-    world.lock().members[1].writing.insert(table.into(), 0);
+    world.lock().replicas[1].writing.insert(table.into(), 0);
 }
 
-/// Stops before the members are read for the last check.
+/// Stops before the replicas are read for the last check.
 fn before_the_last_check(world: &World) -> (Stepper, PortCall) {
     let mut stepper = Stepper::new(world, &intent());
     let call =
@@ -61,7 +61,7 @@ fn a_candidate_that_is_being_loaded_waits_without_the_slot_and_names_the_writer(
     write(&world, CANDIDATE);
     let message = format!("candidate: still being written by query load-1 of user etl on {SECOND}");
     for queue in [false, true] {
-        world.lock().members[0].unhealthy = queue;
+        world.lock().replicas[0].unhealthy = queue;
         let report = pass(&world);
         assert_eq!((report.end, world.phase()), (End::Waiting, None));
         assert_eq!(
@@ -69,7 +69,7 @@ fn a_candidate_that_is_being_loaded_waits_without_the_slot_and_names_the_writer(
             (ErrorCode::CandidateNotConverged, &message)
         );
     }
-    world.lock().members.iter_mut().for_each(crate::support::world::MemberSim::calm);
+    world.lock().replicas.iter_mut().for_each(crate::support::world::ReplicaSim::calm);
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
 }
 
@@ -100,8 +100,8 @@ fn writers_that_cannot_be_read_stop_the_dispatch_and_keep_the_slot() {
     let (mut stepper, call) = before_the_last_check(&world);
     let mut input = stepper.perform(call);
     let failures = vec![("h2:9000".to_owned(), ReadFailure::Unavailable)];
-    let PortAnswer::Members { activity, .. } = &mut input else { panic!("{input:?}") };
-    *activity = Some(ActivityAnswer { members: vec![], failures });
+    let PortAnswer::Replicas { activity, .. } = &mut input else { panic!("{input:?}") };
+    *activity = Some(ActivityAnswer { replicas: vec![], failures });
     let report = stepper.finish(input);
     assert_eq!((world.publications(), world.phase()), (0, Some(Phase::Prepared)));
     assert_eq!(one(report.findings).code, ErrorCode::EndpointUnavailable);
@@ -116,7 +116,7 @@ fn a_writer_to_the_target_is_one_warning_whichever_check_sees_it() {
             write(&world, TARGET);
         }
         let (mut stepper, call) = before_the_last_check(&world);
-        world.lock().members[1].calm();
+        world.lock().replicas[1].calm();
         if at_the_last_check {
             write(&world, TARGET);
         }
@@ -197,7 +197,7 @@ fn an_insert_is_followed_through_each_kind_of_forwarding_table() {
 // proves: N-2
 #[test]
 fn waiting_rows_are_followed_along_a_chain_with_a_cycle() {
-    let chain = |change: fn(&mut MemberActivity)| {
+    let chain = |change: fn(&mut ReplicaActivity)| {
         judged(|its| {
             its.forwarders = vec![
                 forwarder("buffer", "Buffer('in', 'raw', 1)"),
@@ -239,7 +239,7 @@ fn a_profile_that_forbids_ddl_is_refused_by_the_name_of_the_setting() {
 // proves: N-3
 #[test]
 fn writers_to_a_target_with_a_materialized_view_are_waited_for() {
-    let with_view = |change: fn(&mut MemberActivity)| {
+    let with_view = |change: fn(&mut ReplicaActivity)| {
         judged(|its| {
             its.triggers = vec![(table("db", TARGET), table("db", "totals"))];
             change(its);

@@ -2,7 +2,7 @@
 
 use super::world::{Object, World, binding, format_1, no_answer, old_root};
 use crate::support::build::{CANDIDATE, intent, random, server};
-use publication_protocol::authority::control_table::{FACADE_TABLE, FacadeBinding};
+use publication_protocol::authority::control_table::{CONTROL_TABLE_NAME, ControlTableBinding};
 use publication_protocol::authority::{MutationAnswer, MutationOutcome};
 use publication_protocol::driver::Tick;
 use publication_protocol::driver::bootstrap::{
@@ -75,7 +75,7 @@ fn nothing_is_created_unless_the_root_was_saved() {
 // proves: B-5, K19
 #[test]
 fn another_table_with_the_control_tables_name_blocks() {
-    let mut world = World { other_tables: vec![FACADE_TABLE.into()], ..World::default() };
+    let mut world = World { other_tables: vec![CONTROL_TABLE_NAME.into()], ..World::default() };
     assert_eq!(problem(&world.pass().0), (ErrorCode::CapabilityMissing, "B-5"));
     assert_eq!(world.object.root, None);
 }
@@ -131,7 +131,7 @@ fn a_recreated_object_adopts_the_table_and_proves_the_queue_once() {
 // proves: B-5, B-6
 #[test]
 fn a_missing_table_is_created_only_for_the_cluster_that_owns_it() {
-    let other = FacadeBinding { cluster: "other".into(), ..binding() };
+    let other = ControlTableBinding { cluster: "other".into(), ..binding() };
     for (row, wanted) in [(binding().encode(), Some(old_root())), (other.encode(), None)] {
         let mut world = World::ready_with(row);
         world.tables[1] = None;
@@ -194,10 +194,10 @@ fn a_replica_that_reads_another_binding_row_is_named() {
         let (report, _) = ready().pass_with(Memory::default(), |world, call, read| {
             let mut input = world.perform(call, read);
             if let Input::Row(read) = &mut input {
-                let seen = read.facades[0].1.clone();
+                let seen = read.control_tables[0].1.clone();
                 read.rows.truncate(1);
                 read.rows.extend(others.iter().map(|n| (server(*n), None)));
-                read.facades.extend(others.iter().map(|n| (server(*n), seen.clone())));
+                read.control_tables.extend(others.iter().map(|n| (server(*n), seen.clone())));
             }
             input
         });
@@ -233,7 +233,7 @@ fn a_binding_row_of_format_1_is_upgraded_before_the_cluster_is_ready() {
     assert_eq!(names(&calls), "ReadRow Mutate ReadExact ReadRow");
     assert!(report.finding.is_none() && report.write_verified);
     assert_eq!(names(&world.pass().1), "ReadRow");
-    let other_servers = FacadeBinding { schema: 1, servers: vec![server(1)], ..binding() };
+    let other_servers = ControlTableBinding { schema: 1, servers: vec![server(1)], ..binding() };
     let (report, calls) = World::ready_with(other_servers.encode()).pass();
     assert_eq!(
         (names(&calls).as_str(), problem(&report)),

@@ -1,8 +1,9 @@
 //! What the machine's calls act on. The world checks the safety rules itself, whenever something is written.
 
-use crate::support::build::{inventory, member, random, server};
+use crate::support::build::{inventory, random, replica, server};
 use publication_protocol::authority::control_table::{
-    BINDING_KEY, FACADE_TABLE, FacadeBinding, FacadeFact, FacadeSeen, FacadeTable,
+    BINDING_KEY, CONTROL_TABLE_NAME, ControlTableBinding, ControlTableFact, ControlTableSeen,
+    FoundControlTable,
 };
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::{Mutation, MutationAnswer, MutationOutcome, Now};
@@ -26,13 +27,13 @@ pub fn old_root() -> RootId {
     RootId::draw(&random(0))
 }
 
-pub fn binding() -> FacadeBinding {
-    FacadeBinding::of(&inventory(2))
+pub fn binding() -> ControlTableBinding {
+    ControlTableBinding::of(&inventory(2))
 }
 
 /// The binding row that release 0.1.0 wrote.
 pub fn format_1() -> RawRow {
-    FacadeBinding { schema: 1, ..binding() }.encode()
+    ControlTableBinding { schema: 1, ..binding() }.encode()
 }
 
 fn uuid(replica: usize) -> ServerUuid {
@@ -132,7 +133,7 @@ impl World {
         match call {
             Call::FindTables(search) => {
                 let found = |at: usize| {
-                    let control = self.tables[at].map(|_| FACADE_TABLE.to_owned());
+                    let control = self.tables[at].map(|_| CONTROL_TABLE_NAME.to_owned());
                     let all = self.other_tables.iter().cloned().chain(control);
                     (uuid(at), all.filter(|name| search.names.contains(name)).collect())
                 };
@@ -261,16 +262,19 @@ impl World {
         MutationOutcome::Acknowledged
     }
 
-    fn table(&self, at: usize) -> Option<FacadeTable> {
-        self.tables[at].map(|root| FacadeTable {
+    fn table(&self, at: usize) -> Option<FoundControlTable> {
+        self.tables[at].map(|root| FoundControlTable {
             database: DATABASE.into(),
             root: Some(root),
             schema_matches: true,
         })
     }
 
-    fn fact(&self, at: usize) -> FacadeFact {
-        FacadeFact { member: member(at as u32 + 1).name(), tables: self.table(at).into_iter().collect() }
+    fn fact(&self, at: usize) -> ControlTableFact {
+        ControlTableFact {
+            replica: replica(at as u32 + 1).name(),
+            tables: self.table(at).into_iter().collect(),
+        }
     }
 
     /// The table holds no publication's record, as after a restore from an old backup.
@@ -283,7 +287,7 @@ impl World {
             };
             let binding = self.bindings.get(&root).cloned();
             read.rows.push((uuid(at), binding.clone().filter(|_| key == BINDING_KEY)));
-            read.facades.push((uuid(at), FacadeSeen { table: self.table(at), binding }));
+            read.control_tables.push((uuid(at), ControlTableSeen { table: self.table(at), binding }));
         }
         read
     }
@@ -293,7 +297,9 @@ impl World {
             entry: format!("query-{number:010}"),
             token: entry.token.as_str().to_owned(),
             cluster: "c".into(),
-            query: format!("CREATE TABLE IF NOT EXISTS {DATABASE}.{FACADE_TABLE} ON CLUSTER c (k String)"),
+            query: format!(
+                "CREATE TABLE IF NOT EXISTS {DATABASE}.{CONTROL_TABLE_NAME} ON CLUSTER c (k String)"
+            ),
             host: Some(format!("h{}", at + 1)),
             port: Some(9000),
             status: Some(if entry.codes[at].is_some() { "Finished" } else { "Inactive" }.into()),

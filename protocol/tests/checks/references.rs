@@ -1,4 +1,4 @@
-//! U: no publication of either side leaves an orphan. The judge reads the keys of the members' tables.
+//! U: no publication of either side leaves an orphan. The judge reads the keys of the replicas' tables.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use crate::support::keys::{CHILD, Object, PARENT, Pass, Tables, named, reference};
@@ -170,8 +170,8 @@ fn a_rollback_is_judged_before_its_table_is_renamed_and_an_expiry_keeps_the_refe
     published(&t, newer);
     published(&t, t.object(CHILD, &[4], None));
     let mut back = t.object(PARENT, &[], None);
-    for member in &mut t.world.lock().members {
-        member.tables.remove(&back.intent.names.candidate);
+    for replica in &mut t.world.lock().replicas {
+        replica.tables.remove(&back.intent.names.candidate);
     }
     (back.terms.retention.restores, back.terms.retention.seconds) = (Some(replaced_by), Some(3_600));
     refused(&t, back.clone());
@@ -343,7 +343,7 @@ fn a_dropped_child_gives_its_place_to_another_when_the_parent_is_published() {
         t.object(&format!("month{number}"), &[1], Some(vec![reference(true)]))
     };
     (0..CHILDREN_MAX).for_each(|number| drop(published(&t, child(number))));
-    t.world.lock().members.iter_mut().for_each(|member| _ = member.tables.remove("month0"));
+    t.world.lock().replicas.iter_mut().for_each(|replica| _ = replica.tables.remove("month0"));
     assert!(refused(&t, child(CHILDREN_MAX)).contains("at most 32 tables"));
     published(&t, t.object(PARENT, &[1, 2], None));
     published(&t, child(CHILDREN_MAX));

@@ -5,33 +5,33 @@ use crate::support::build::{self, NEW, OLD};
 use crate::support::contents::table;
 use publication_protocol::admission::Admitted;
 use publication_protocol::admission::checks::{
-    Audit, Check, CheckTerms, ContentAnswer, ContentAsk, Measured, Measurement, MemberContent, Scan, Subject,
-    Test, Unmeasured, audit,
+    Audit, Check, CheckTerms, ContentAnswer, ContentAsk, Measured, Measurement, ReplicaContent, Scan,
+    Subject, Test, Unmeasured, audit,
 };
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::record::CheckOutcome::{self, Failed, NotRun, Passed};
-use publication_protocol::record::MemberTables;
+use publication_protocol::record::ReplicaTables;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 
 const COLUMNS: [(&str, &str, &str); 3] =
     [("id", "UInt64", ""), ("note", "String", ""), ("twice", "UInt64", "ALIAS")];
 
-/// Members 1 to 3 share one Keeper path, and member 4 has another. Each has 10 new rows and 20 old ones.
+/// Replicas 1 to 3 share one Keeper path, and replica 4 has another. Each has 10 new rows and 20 old ones.
 fn answer() -> ContentAnswer {
     let mut answer = ContentAnswer::default();
     for number in 1..=4 {
-        let mut content = MemberContent::default();
+        let mut content = ReplicaContent::default();
         (content.table, content.target) = (table(NEW, 10, &COLUMNS), Some(table(OLD, 20, &COLUMNS)));
         content.keeper_path = if number < 4 { "/a" } else { "/b" }.into();
-        answer.members.push((build::server(number), content));
+        answer.replicas.push((build::server(number), content));
     }
     answer
 }
 
-fn changed(change: impl Fn(&mut MemberContent)) -> ContentAnswer {
+fn changed(change: impl Fn(&mut ReplicaContent)) -> ContentAnswer {
     let mut answer = answer();
-    answer.members.iter_mut().for_each(|(_, content)| change(content));
+    answer.replicas.iter_mut().for_each(|(_, content)| change(content));
     answer
 }
 
@@ -44,7 +44,7 @@ fn terms(test: Test) -> CheckTerms {
 fn judged(terms: &CheckTerms, answer: &ContentAnswer) -> Result<Audit, Finding> {
     let (predecessor, desired) = (Some(build::generation(OLD)), build::generation(NEW));
     let bound =
-        Admitted::of(build::inventory(4), vec![MemberTables { predecessor, desired }; 4], 20).unwrap();
+        Admitted::of(build::inventory(4), vec![ReplicaTables { predecessor, desired }; 4], 20).unwrap();
     audit(&Subject::admitted(build::intent().operation, &build::names(), &bound), terms, answer)
 }
 
@@ -206,7 +206,7 @@ fn no_query_is_sent_for_hidden_rows_or_an_alias() {
 #[test]
 fn results_are_bound_to_what_merges_and_writers_to_the_target_cannot_change() {
     let binding = |answer: &ContentAnswer| judged(&terms(Test::Identical), answer).unwrap().binding();
-    let voiding: [fn(&mut MemberContent); 5] = [
+    let voiding: [fn(&mut ReplicaContent); 5] = [
         |c| c.version.push('1'),
         |c| c.table.rows -= 1,
         |c| c.table.uuid.push('1'),
@@ -226,15 +226,15 @@ fn results_are_bound_to_what_merges_and_writers_to_the_target_cannot_change() {
 #[test]
 fn one_replica_speaks_for_its_group_only_when_all_have_its_version() {
     let code = |answer: &ContentAnswer| judged(&terms(Test::Identical), answer).map(drop).map_err(|f| f.code);
-    let behind = |member: usize| {
+    let behind = |replica: usize| {
         let mut answer = answer();
-        answer.members[member].1.version = "older".into();
+        answer.replicas[replica].1.version = "older".into();
         answer
     };
     assert_eq!(code(&behind(2)), Err(ErrorCode::CandidateNotConverged));
     assert_eq!(code(&behind(3)), Ok(()), "another shard has other parts");
     let mut short = answer();
-    short.members.pop();
+    short.replicas.pop();
     assert_eq!(code(&short), Err(ErrorCode::EndpointUnavailable));
 }
 

@@ -15,7 +15,7 @@ fn settle(operator: &mut Operator, world: &World, intent: &Intent) -> End {
 /// The table is published, and its predecessor is too large to drop on one replica.
 fn blocked() -> (World, Operator) {
     let (world, mut operator) = (World::new(2, true), Operator::default());
-    world.lock().members[1].refuses.insert("drop", 359);
+    world.lock().replicas[1].refuses.insert("drop", 359);
     assert_eq!((settle(&mut operator, &world, &intent()), world.entries("drop")), (End::Stalled, 1));
     (world, operator)
 }
@@ -33,7 +33,7 @@ fn each_request_gives_one_retry() {
         assert_eq!(settle(&mut operator, &world, &intent()), End::Stalled);
         assert_eq!((world.entries("drop"), handled(&operator)), (drops, Some(request)));
     }
-    world.lock().members[1].refuses.clear();
+    world.lock().replicas[1].refuses.clear();
     operator.object.requested_at = Some("c".into());
     assert_eq!(settle(&mut operator, &world, &intent()), End::Succeeded);
     assert_eq!((world.entries("drop"), handled(&operator)), (4, Some("c")));
@@ -80,10 +80,10 @@ fn a_second_request_during_a_restart_gets_its_own_retry() {
 fn a_request_stays_open_while_the_retry_cannot_be_sent() {
     let (world, mut operator) = blocked();
     operator.object.requested_at = Some("a".into());
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     settle(&mut operator, &world, &intent());
     assert_eq!((world.entries("drop"), handled(&operator)), (1, None), "a replica is down");
-    world.lock().members[1].up = true;
+    world.lock().replicas[1].up = true;
     settle(&mut operator, &world, &Intent { suspended: true, ..intent() });
     assert_eq!((world.entries("drop"), handled(&operator)), (1, None), "the cluster is suspended");
     settle(&mut operator, &world, &intent());
@@ -94,7 +94,7 @@ fn a_request_stays_open_while_the_retry_cannot_be_sent() {
 #[test]
 fn a_request_from_before_the_drop_does_not_retry_it() {
     let (world, mut operator) = (World::new(2, true), Operator::default());
-    world.lock().members[1].refuses.insert("drop", 359);
+    world.lock().replicas[1].refuses.insert("drop", 359);
     operator.object.requested_at = Some("a".into());
     assert_eq!(settle(&mut operator, &world, &intent()), End::Stalled);
     assert_eq!((world.entries("drop"), handled(&operator)), (1, Some("a")));
@@ -105,10 +105,10 @@ fn before_the_dispatch_a_request_is_handled_once_the_servers_answer() {
     let (world, mut operator) = (World::new(2, true), Operator::default());
     let suspended = Intent { suspended: true, ..intent() };
     operator.object.requested_at = Some("a".into());
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     settle(&mut operator, &world, &suspended);
     assert_eq!(handled(&operator), None);
-    world.lock().members[1].up = true;
+    world.lock().replicas[1].up = true;
     settle(&mut operator, &world, &suspended);
     assert_eq!((handled(&operator), world.entries("publish")), (Some("a"), 0));
 }
@@ -135,10 +135,10 @@ fn a_request_that_comes_with_another_change_gives_one_retry() {
     let (world, mut operator) = blocked();
     operator.object.requested_at = Some("a".into());
     operator.inputs_digest = "applied".into();
-    world.lock().members[0].readonly = true;
+    world.lock().replicas[0].readonly = true;
     settle(&mut operator, &world, &intent());
     assert_eq!((world.entries("drop"), handled(&operator)), (1, None), "the new table is not healthy");
-    world.lock().members[0].readonly = false;
+    world.lock().replicas[0].readonly = false;
     settle(&mut operator, &world, &intent());
     settle(&mut operator, &world, &intent());
     assert_eq!((world.entries("drop"), handled(&operator)), (2, Some("a")));

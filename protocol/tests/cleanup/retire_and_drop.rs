@@ -6,7 +6,7 @@ use crate::support::run::{one, until_quiet, until_quiet_with};
 use crate::support::stepper::{Stepper, reads_tables, tables_read};
 use crate::support::world::{Execution, Fault, World};
 use publication_protocol::driver::{End, Memory, PortAnswer, Report, Requeue};
-use publication_protocol::observation::members::Health;
+use publication_protocol::observation::replicas::Health;
 use publication_protocol::sql::parse::Ddl;
 use publication_protocol::strategy::exchange::classify::Classification;
 use publication_protocol::types::code::ErrorCode;
@@ -19,7 +19,7 @@ fn pass(world: &World) -> Report {
     one(world, &intent(), Memory::default()).expect("no crash")
 }
 
-/// Published on both members; the retire step is queued and not executed.
+/// Published on both replicas; the retire step is queued and not executed.
 fn retiring() -> World {
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
@@ -30,12 +30,12 @@ fn retiring() -> World {
     world
 }
 
-/// Published on both members, the second of which is not healthy; nobody has looked since.
+/// Published on both replicas, the second of which is not healthy; nobody has looked since.
 fn published_and_unhealthy() -> World {
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
     pass(&world);
-    world.lock().members[1].readonly = true;
+    world.lock().replicas[1].readonly = true;
     world.lock().execute_all();
     world
 }
@@ -73,20 +73,20 @@ fn each_cleanup_statement_needs_a_healthy_table_and_completion_does_not() {
     let report = pass(&world);
     assert_eq!(world.phase(), Some(Phase::Committed), "what is proved is stored");
     assert_eq!((world.entries("retire"), report.end), (0, End::Waiting));
-    world.lock().members[1].readonly = false;
+    world.lock().replicas[1].readonly = false;
     pass(&world);
     assert_eq!(world.entries("retire"), 1);
-    world.lock().members[1].readonly = true;
+    world.lock().replicas[1].readonly = true;
     world.lock().execute_all();
     pass(&world);
     let report = pass(&world);
     let reasons: Vec<_> = report.findings.iter().map(|finding| (finding.code, finding.rule)).collect();
     assert_eq!(reasons, [(ErrorCode::CleanupBlocked, "N-4")]);
     assert_eq!((report.end, world.entries("drop")), (End::Waiting, 0));
-    world.lock().members[1].readonly = false;
+    world.lock().replicas[1].readonly = false;
     pass(&world);
     assert_eq!(world.entries("drop"), 1);
-    world.lock().members[1].readonly = true;
+    world.lock().replicas[1].readonly = true;
     world.lock().execute_all();
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
 }
@@ -95,11 +95,11 @@ fn each_cleanup_statement_needs_a_healthy_table_and_completion_does_not() {
 fn cleanup_with(change: fn(&mut Health)) -> (usize, Vec<String>) {
     let world = published_and_unhealthy();
     pass(&world);
-    world.lock().members[1].readonly = false;
+    world.lock().replicas[1].readonly = false;
     let mut stepper = Stepper::new(&world, &intent());
     let call = stepper.until(PortAnswer::Begin, reads_tables);
-    let PortAnswer::Members { members: mut answer, .. } = stepper.perform(call) else { panic!("members") };
-    change(answer.members[1].health.as_mut().expect("health"));
+    let PortAnswer::Replicas { replicas: mut answer, .. } = stepper.perform(call) else { panic!("members") };
+    change(answer.replicas[1].health.as_mut().expect("health"));
     let findings = stepper.finish(tables_read(answer)).findings;
     (world.entries("retire"), findings.into_iter().map(|finding| finding.message).collect())
 }
@@ -143,7 +143,7 @@ fn a_cleanup_that_waits_for_a_healthy_table_says_so_from_the_start() {
     let wanted = (ErrorCode::CleanupBlocked, message.to_owned(), Some(KEPT_UNTIL_HEALTHY));
     assert_eq!(told, vec![Some(wanted); 20]);
     // The way out that its remedy names.
-    let old = world.lock().members.iter_mut().map(|m| m.tables.remove(CANDIDATE)).collect::<Vec<_>>();
+    let old = world.lock().replicas.iter_mut().map(|m| m.tables.remove(CANDIDATE)).collect::<Vec<_>>();
     assert_eq!(old, [Some(OLD), Some(OLD)]);
     let report = until_quiet(&world, &intent());
     assert_eq!((report.end, world.entries("retire"), world.entries("drop")), (End::Succeeded, 0, 0));
@@ -154,11 +154,11 @@ fn a_cleanup_that_waits_for_a_healthy_table_says_so_from_the_start() {
 fn nothing_is_dispatched_while_a_member_is_down() {
     let world = retiring();
     world.lock().execute_all();
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     let report = pass(&world);
     assert_eq!((code(&report), cause(&report)), (Some(ErrorCode::CleanupBlocked), Some("MemberUnobserved")));
     assert_eq!((world.entries("drop"), report.end), (0, End::Waiting));
-    world.lock().members[1].up = true;
+    world.lock().replicas[1].up = true;
     world.lock().execution = Execution::AtOnce;
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded, "exact evidence resumes it");
 }
@@ -171,7 +171,7 @@ fn a_reverted_member_keeps_both_generations() {
     {
         let mut inner = world.lock();
         inner.execute(1, 1);
-        inner.members[1].tables = [(TARGET.to_owned(), OLD), (CANDIDATE.to_owned(), NEW)].into();
+        inner.replicas[1].tables = [(TARGET.to_owned(), OLD), (CANDIDATE.to_owned(), NEW)].into();
     }
     let report = pass(&world);
     assert_eq!((code(&report), cause(&report)), (Some(ErrorCode::CleanupBlocked), Some("MemberPending")));
@@ -218,7 +218,7 @@ fn a_failed_drop_blocks_at_once_and_only_a_change_tries_again() {
 
 fn a_failed_drop(refusal: u32) {
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("drop", refusal);
+    world.lock().replicas[1].refuses.insert("drop", refusal);
     let report = until_quiet(&world, &intent());
     assert_eq!((code(&report), cause(&report)), (Some(ErrorCode::CleanupBlocked), Some("DropFailed")));
     let said = format!("h2:9000 (replica 2) Retired (DROP code {refusal})");
@@ -233,7 +233,7 @@ fn a_failed_drop(refusal: u32) {
     one(&world, &changed, Memory::default()).expect("no crash");
     assert_eq!(world.entries("drop"), 2);
     assert_eq!(cause(&until_quiet(&world, &intent())), Some("DropFailed"));
-    world.lock().members[1].refuses.clear();
+    world.lock().replicas[1].refuses.clear();
     one(&world, &changed, Memory::default()).expect("no crash");
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
 }
@@ -242,8 +242,8 @@ fn a_failed_drop(refusal: u32) {
 #[test]
 fn eight_cleanup_epochs_and_no_more() {
     let world = World::new(2, true);
-    world.lock().members[0].refuses.insert("retire", 48);
-    world.lock().members[1].refuses.insert("retire", 48);
+    world.lock().replicas[0].refuses.insert("retire", 48);
+    world.lock().replicas[1].refuses.insert("retire", 48);
     let report = until_quiet(&world, &intent());
     assert_eq!((code(&report), cause(&report)), (Some(ErrorCode::CleanupBlocked), Some("EpochLimit")));
     assert_eq!(world.entries("retire") as u64, CLEANUP_EPOCHS_MAX);
@@ -258,17 +258,17 @@ fn eight_cleanup_epochs_and_no_more() {
 fn a_failed_retire_waits_and_says_so() {
     let (seen_at_once, seen_later) = (World::new(2, true), retiring());
     for world in [seen_at_once, seen_later] {
-        world.lock().members[1].refuses.insert("retire", 241);
+        world.lock().replicas[1].refuses.insert("retire", 241);
         world.lock().execute_all();
         let report = pass(&world);
         assert_eq!((world.entries("retire"), report.end), (1, End::Waiting));
         assert_eq!(report.requeue, Requeue::AfterMs(5_000));
         let said = "the old table was not renamed on h2:9000 (replica 2) (code 241); statement 2 of 8 follows in 5 s; code 241 is MEMORY_LIMIT_EXCEEDED";
         assert_eq!(report.findings, [Finding::wait(ErrorCode::CleanupBlocked, "G-4", said)]);
-        world.lock().members[1].refuses.clear();
+        world.lock().replicas[1].refuses.clear();
         world.lock().execution = Execution::AtOnce;
         assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
-        // Each member bears the name of the statement that it carried out.
+        // Each replica bears the name of the statement that it carried out.
         assert_eq!((world.entries("retire"), world.entries("drop")), (2, 2));
     }
 }
@@ -326,7 +326,7 @@ fn a_mixed_terminal_state_cleans_nothing_and_names_the_member() {
 
 fn a_mixed_terminal_state(refusal: u32) {
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("publish", refusal);
+    world.lock().replicas[1].refuses.insert("publish", refusal);
     let report = until_quiet(&world, &intent());
     assert_eq!((code(&report), report.end), (Some(ErrorCode::PartialTerminal), End::Stalled));
     let message = &report.findings[0].message;
@@ -337,8 +337,8 @@ fn a_mixed_terminal_state(refusal: u32) {
         (world.at(CANDIDATE), world.at(TARGET)),
         (vec![Some(OLD), Some(NEW)], vec![Some(NEW), Some(OLD)])
     );
-    // F-2: a person finishes the pending member; exact evidence resumes the operation from the same record.
-    world.lock().members[1].refuses.clear();
+    // F-2: a person finishes the pending replica; exact evidence resumes the operation from the same record.
+    world.lock().replicas[1].refuses.clear();
     world.lock().run(0, 2);
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
     assert_eq!(world.publications(), 1);
@@ -348,8 +348,8 @@ fn a_mixed_terminal_state(refusal: u32) {
 #[test]
 fn all_failed_and_unchanged_is_never_sent_again() {
     let world = World::new(2, true);
-    for member in 0..2 {
-        world.lock().members[member].refuses.insert("publish", 48);
+    for replica in 0..2 {
+        world.lock().replicas[replica].refuses.insert("publish", 48);
     }
     let report = until_quiet(&world, &intent());
     assert_eq!((code(&report), report.end), (Some(ErrorCode::FailedUnchanged), End::Stalled));
@@ -362,11 +362,11 @@ fn all_failed_and_unchanged_is_never_sent_again() {
 #[test]
 fn a_stored_receipt_survives_retention_and_a_lost_entry_without_one_does_not_count() {
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("publish", 48);
+    world.lock().replicas[1].refuses.insert("publish", 48);
     until_quiet(&world, &intent());
     world.lock().queue[0].gone = true;
     assert_eq!(code(&pass(&world)), Some(ErrorCode::PartialTerminal), "the receipt is the queue now");
-    // Bound but not terminal when it goes: the outcome is unknown, although all members are POST.
+    // Bound but not terminal when it goes: the outcome is unknown, although all replicas are POST.
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
     pass(&world);

@@ -1,4 +1,4 @@
-//! Cleanup statements that fail for a while, and slots of objects that cannot go on.
+//! Cleanup statements that fail for a while, and records of objects that cannot go on.
 #![allow(clippy::unwrap_used)]
 
 use crate::support::build::intent;
@@ -14,7 +14,7 @@ use publication_protocol::types::phase::Phase;
 fn early_passes_and_restarts_do_not_use_up_the_epochs_of_a_failing_cleanup() {
     for action in ["retire", "drop"] {
         let (world, mut process) = (World::new(2, true), Process::default());
-        world.lock().members[1].refuses.insert(action, 241);
+        world.lock().replicas[1].refuses.insert(action, 241);
         for _ in 0..20 {
             for report in [process.pass(&world, &intent()), Process::default().pass(&world, &intent())] {
                 assert_eq!(report.end, End::Waiting);
@@ -25,7 +25,7 @@ fn early_passes_and_restarts_do_not_use_up_the_epochs_of_a_failing_cleanup() {
         process.pass_and_wait(&world, &intent());
         process.pass(&world, &intent());
         assert_eq!(world.entries(action), 2, "the pause is over");
-        world.lock().members[1].refuses.clear();
+        world.lock().replicas[1].refuses.clear();
         process.pass(&world, &Intent { changed: true, ..intent() });
         assert_eq!(world.entries(action), 3, "a person need not wait for it");
         assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
@@ -36,13 +36,13 @@ fn early_passes_and_restarts_do_not_use_up_the_epochs_of_a_failing_cleanup() {
 #[test]
 fn a_drop_that_keeps_failing_on_a_busy_host_leaves_epochs_for_a_person() {
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("drop", 202);
+    world.lock().replicas[1].refuses.insert("drop", 202);
     let report = until_quiet(&world, &intent());
     assert_eq!(
         (report.class.and_then(Classification::cause), world.entries("drop")),
         (Some("DropFailed"), 5)
     );
-    world.lock().members[1].refuses.clear();
+    world.lock().replicas[1].refuses.clear();
     assert_eq!(until_quiet(&world, &Intent { changed: true, ..intent() }).end, End::Succeeded);
 }
 

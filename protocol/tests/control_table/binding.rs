@@ -1,11 +1,11 @@
-//! B-5, B-6, F-2: a pass uses no facade but the one that it was told of, bound to the members that it reads.
+//! B-5, B-6, F-2: a pass uses no control table but the one that it was told of, bound to the replicas that it reads.
 #![allow(clippy::panic)]
 
 use crate::support::build::{intent, inventory, random, record_in, root};
 use crate::support::run::{one, until_quiet};
 use crate::support::stepper::Stepper;
 use crate::support::world::{Execution, World};
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Report, Requeue};
 use publication_protocol::record::{RawRow, VersionedRow};
@@ -22,10 +22,10 @@ fn code(report: &Report) -> Option<ErrorCode> {
     report.findings.first().map(|f| f.code)
 }
 
-/// Every member's facade is dropped and made anew.
-fn remake(world: &World, members: &[u32]) {
+/// Every replica's control table is dropped and made anew.
+fn remake(world: &World, replicas: &[u32]) {
     let other = RootId::draw(&random(3));
-    world.lock().remade = members.iter().map(|number| (*number, other)).collect();
+    world.lock().remade = replicas.iter().map(|number| (*number, other)).collect();
 }
 
 fn bind(world: &World, row: RawRow) {
@@ -35,25 +35,25 @@ fn bind(world: &World, row: RawRow) {
 }
 
 fn elsewhere() -> RawRow {
-    FacadeBinding { cluster: "other".into(), ..FacadeBinding::of(&inventory(2)) }.encode()
+    ControlTableBinding { cluster: "other".into(), ..ControlTableBinding::of(&inventory(2)) }.encode()
 }
 
 type Spoil = fn(&World);
 
-/// What becomes of a facade behind the back of a PublicationCluster that was Ready.
+/// What becomes of a control table behind the back of a PublicationCluster that was Ready.
 const SPOILT: [(Spoil, ErrorCode); 8] = [
     (|w| remake(w, &[1, 2]), ErrorCode::AuthorityLost),
     (|w| remake(w, &[2]), ErrorCode::AuthorityLost),
     (|w| w.lock().no_facade = true, ErrorCode::AuthorityLost),
     (|w| w.lock().binding.clear(), ErrorCode::AuthorityLost),
     (|w| bind(w, elsewhere()), ErrorCode::AuthorityConflict),
-    (|w| bind(w, FacadeBinding::of(&inventory(3)).encode()), ErrorCode::IncompleteInventory),
+    (|w| bind(w, ControlTableBinding::of(&inventory(3)).encode()), ErrorCode::IncompleteInventory),
     (
-        |w| bind(w, RawRow { payload: "?".into(), ..FacadeBinding::of(&inventory(2)).encode() }),
+        |w| bind(w, RawRow { payload: "?".into(), ..ControlTableBinding::of(&inventory(2)).encode() }),
         ErrorCode::AuthorityMalformed,
     ),
     (
-        |w| bind(w, FacadeBinding { schema: 3, ..FacadeBinding::of(&inventory(2)) }.encode()),
+        |w| bind(w, ControlTableBinding { schema: 3, ..ControlTableBinding::of(&inventory(2)) }.encode()),
         ErrorCode::AuthorityMalformed,
     ),
 ];
@@ -83,7 +83,7 @@ fn a_new_publication_is_not_admitted_over_another_facade() {
 fn what_is_wrong_with_the_members_is_said_before_what_they_are_bound_to() {
     let world = World::new(2, true);
     bind(&world, elsewhere());
-    world.lock().members[1].tables.remove("t__pub_1");
+    world.lock().replicas[1].tables.remove("t__pub_1");
     assert_eq!(code(&pass(&world, &intent())), Some(ErrorCode::CandidateInvalid));
     assert_eq!(world.lock().counts.member_reads, 1);
 }
@@ -94,7 +94,7 @@ fn right_before_the_first_dispatch_the_facade_is_looked_at_again() {
     for (at, (spoil, wanted)) in SPOILT.iter().enumerate() {
         let world = World::new(2, true);
         let mut stepper = Stepper::new(&world, &intent());
-        // PREPARED is written and shown; then the facade changes.
+        // PREPARED is written and shown; then the control table changes.
         let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness(..)));
         spoil(&world);
         let input = stepper.perform(call);
@@ -102,7 +102,7 @@ fn right_before_the_first_dispatch_the_facade_is_looked_at_again() {
         assert_eq!(code(&report), Some(*wanted), "case {at}");
         assert_eq!(world.lock().counts.sends, 0, "case {at}");
         let phases = world.phases();
-        // Another cluster's now: what PREPARED bound does not hold, and the slot is given back.
+        // Another cluster's now: what PREPARED bound does not hold, and the record is given back.
         let released = matches!(wanted, ErrorCode::AuthorityConflict | ErrorCode::IncompleteInventory);
         let last = if released { Phase::Released } else { Phase::Prepared };
         assert_eq!(phases.last().map(String::as_str), Some(last.as_str()), "case {at}: {phases:?}");
@@ -115,7 +115,7 @@ fn in_flight_another_root_is_a_lost_authority_and_nothing_is_done() {
     for phase in Phase::ALL.into_iter().filter(|phase| !phase.is_final()) {
         for remade in [&[1][..], &[2], &[1, 2]] {
             let world = World::new(2, true);
-            world.lock().slot.push(VersionedRow { row: record_in(phase, 2).encode(), version: 0 });
+            world.lock().stored.push(VersionedRow { row: record_in(phase, 2).encode(), version: 0 });
             remake(&world, remade);
             let shown = Intent { witnessed: Some((root(), 0)), ..intent() };
             let report = pass(&world, &shown);
@@ -133,12 +133,12 @@ fn in_flight_another_root_is_a_lost_authority_and_nothing_is_done() {
 // proves: F-2, J-4
 #[test]
 fn in_flight_a_changed_binding_row_changes_nothing() {
-    // A Rebound of the cluster changes the row first: what is under way keeps its own members.
+    // A Rebound of the cluster changes the row first: what is under way keeps its own replicas.
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
     let first = pass(&world, &intent());
     assert_eq!(first.end, End::Waiting);
-    bind(&world, FacadeBinding::of(&inventory(3)).encode());
+    bind(&world, ControlTableBinding::of(&inventory(3)).encode());
     world.lock().execution = Execution::AtOnce;
     world.lock().execute_all();
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
@@ -151,7 +151,7 @@ fn members_that_read_the_binding_row_differently_are_waited_for() {
     let mut stepper = Stepper::new(&world, &intent());
     let call = stepper.next(PortAnswer::Begin);
     let PortAnswer::Record(mut read) = stepper.perform(call) else { panic!("a read of the slot") };
-    read.facades[1].1.binding = None;
+    read.control_tables[1].1.binding = None;
     let report = stepper.finish(PortAnswer::Record(read.clone()));
     let finding = &report.findings[0];
     assert_eq!((finding.code, finding.severity), (ErrorCode::AuthorityUnavailable, Severity::Wait));
@@ -161,9 +161,9 @@ fn members_that_read_the_binding_row_differently_are_waited_for() {
         stepper.next(PortAnswer::Begin);
         let mut read = read.clone();
         if spoil == 0 {
-            read.facades[0].1.table = None;
+            read.control_tables[0].1.table = None;
         } else {
-            read.facades.remove(0);
+            read.control_tables.remove(0);
         }
         let report = stepper.finish(PortAnswer::Record(read));
         assert_eq!(code(&report), Some(ErrorCode::AuthorityUnavailable));

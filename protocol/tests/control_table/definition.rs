@@ -1,38 +1,48 @@
-//! B-5: a control table or a binding row that is not what the operator made, on one member: code, member and words.
+//! B-5: a control table or a binding row that is not what the operator made, on one replica: code, replica and words.
 
 use publication_protocol::authority::control_table::{
-    FacadeBinding, FacadeDecision, FacadeFact, FacadeMemory, FacadeTable, decide,
+    ControlTableBinding, ControlTableDecision, ControlTableFact, ControlTableMemory, FoundControlTable,
+    decide,
 };
 use publication_protocol::record::RawRow;
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::{Random, RootId};
 use publication_protocol::types::limits::RECORD_BYTES_MAX;
-use publication_protocol::types::remedies::{FACADE_FOREIGN, FACADE_KEPT, FACADE_SCHEMA};
+use publication_protocol::types::remedies::{
+    CONTROL_TABLE_FOREIGN, CONTROL_TABLE_KEPT, CONTROL_TABLE_SCHEMA,
+};
 
 fn root(byte: u8) -> RootId {
     RootId::draw(&Random([byte; 32]))
 }
 
-fn memory(root: Option<RootId>, was_ready: bool) -> FacadeMemory {
-    FacadeMemory { root, was_ready }
+fn memory(root: Option<RootId>, was_ready: bool) -> ControlTableMemory {
+    ControlTableMemory { root, was_ready }
 }
 
-/// Two members with one facade.
-fn whole() -> Vec<FacadeFact> {
-    let table = FacadeTable { database: "p".into(), root: Some(root(1)), schema_matches: true };
-    ["m1", "m2"].map(|member| FacadeFact { member: member.into(), tables: vec![table.clone()] }).to_vec()
+/// Two replicas with one control table.
+fn whole() -> Vec<ControlTableFact> {
+    let table = FoundControlTable { database: "p".into(), root: Some(root(1)), schema_matches: true };
+    ["m1", "m2"]
+        .map(|replica| ControlTableFact { replica: replica.into(), tables: vec![table.clone()] })
+        .to_vec()
 }
 
-fn refused(decision: FacadeDecision) -> String {
-    let FacadeDecision::Blocked(finding) = decision else { return format!("{decision:?}") };
+fn refused(decision: ControlTableDecision) -> String {
+    let ControlTableDecision::Blocked(finding) = decision else { return format!("{decision:?}") };
     // Its rows are the records of publications.
-    let kept = finding.remedy.is_some_and(|r| [FACADE_KEPT, FACADE_SCHEMA, FACADE_FOREIGN].contains(&r));
-    assert!(kept && (finding.remedy != Some(FACADE_FOREIGN) || finding.message.contains("the status shows")));
+    let kept = finding
+        .remedy
+        .is_some_and(|r| [CONTROL_TABLE_KEPT, CONTROL_TABLE_SCHEMA, CONTROL_TABLE_FOREIGN].contains(&r));
+    assert!(
+        kept && (finding.remedy != Some(CONTROL_TABLE_FOREIGN)
+            || finding.message.contains("the status shows"))
+    );
     format!("{} ({}) {}", finding.code, finding.rule, finding.message)
 }
 
-type Change = fn(&mut Vec<FacadeFact>);
+type Change = fn(&mut Vec<ControlTableFact>);
 
 // proves: B-5
 #[test]
@@ -72,30 +82,31 @@ fn a_control_table_that_differs_on_one_member_is_refused_with_the_member() {
     }
 }
 
-/// The live facade must not be called foreign because the status shows a root that no member has (any more).
+/// The live control table must not be called foreign because the status shows a root that no replica has (any more).
 // proves: B-5, B-6
 #[test]
 fn a_facade_is_foreign_only_beside_the_one_that_the_status_shows() {
-    let remedy = |facts: &[FacadeFact], known| match decide("p", facts, known) {
-        FacadeDecision::Blocked(finding) => finding.remedy,
+    let remedy = |facts: &[ControlTableFact], known| match decide("p", facts, known) {
+        ControlTableDecision::Blocked(finding) => finding.remedy,
         other => panic!("{other:?}"),
     };
     let mut facts = whole();
-    assert_eq!(remedy(&facts, memory(Some(root(2)), true)), Some(FACADE_KEPT));
+    assert_eq!(remedy(&facts, memory(Some(root(2)), true)), Some(CONTROL_TABLE_KEPT));
     facts[0].tables.clear();
-    assert_eq!(remedy(&facts, memory(Some(root(2)), true)), Some(FACADE_KEPT));
+    assert_eq!(remedy(&facts, memory(Some(root(2)), true)), Some(CONTROL_TABLE_KEPT));
     let mut facts = whole();
     facts[1].tables[0].root = Some(root(2));
-    assert_eq!(remedy(&facts, memory(Some(root(1)), true)), Some(FACADE_FOREIGN));
-    assert_eq!(remedy(&facts, memory(None, false)), Some(FACADE_KEPT));
+    assert_eq!(remedy(&facts, memory(Some(root(1)), true)), Some(CONTROL_TABLE_FOREIGN));
+    assert_eq!(remedy(&facts, memory(None, false)), Some(CONTROL_TABLE_KEPT));
 }
 
-/// A partial bootstrap: absent on one member, somebody else's on another.
+/// A partial bootstrap: absent on one replica, somebody else's on another.
 // proves: B-5, B-6, S12
 #[test]
 fn a_partial_facade_with_a_mismatch_is_filled_nowhere() {
-    let table = |root| FacadeTable { database: "p".into(), root: Some(root), schema_matches: true };
-    let has = |member: &str, tables: Vec<FacadeTable>| FacadeFact { member: member.into(), tables };
+    let table = |root| FoundControlTable { database: "p".into(), root: Some(root), schema_matches: true };
+    let has =
+        |replica: &str, tables: Vec<FoundControlTable>| ControlTableFact { replica: replica.into(), tables };
     let facts = [has("m1", vec![table(root(1))]), has("m2", vec![]), has("m3", vec![table(root(2))])];
     for (known, whose) in [
         (memory(None, false), "another replica has"),
@@ -110,13 +121,13 @@ fn a_partial_facade_with_a_mismatch_is_filled_nowhere() {
         assert_eq!(refused(decide("p", &facts, known)), expected);
     }
     // Without the mismatch the same state is filled.
-    assert_eq!(decide("p", &facts[..2], memory(None, false)), FacadeDecision::Create(root(1)));
+    assert_eq!(decide("p", &facts[..2], memory(None, false)), ControlTableDecision::Create(root(1)));
 }
 
 // proves: B-5, C-9
 #[test]
 fn a_binding_row_that_cannot_be_read_is_malformed_and_nobody_elses() {
-    let binding = FacadeBinding { schema: 1, cluster: "main".into(), servers: vec![] };
+    let binding = ControlTableBinding { schema: 1, cluster: "main".into(), servers: vec![] };
     let sealed = |payload: String| RawRow {
         payload_sha256: Digest::of_bytes(payload.as_bytes()).to_string(),
         payload,

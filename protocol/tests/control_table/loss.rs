@@ -27,7 +27,7 @@ fn relying() -> Relying {
 
 fn borne(database: &str, table: &str) -> Borne {
     let table = TableName { database: database.into(), table: table.into() };
-    Borne { member: "replica 2 (h2:9000)".into(), table }
+    Borne { replica: "replica 2 (h2:9000)".into(), table }
 }
 
 fn refused(result: Result<(), Finding>) -> String {
@@ -97,7 +97,7 @@ fn nothing_ends_while_a_statement_of_ours_may_still_run() {
     for open in unfinished {
         let message = refused(may_end(&[relying()], &[row(Some(0)), open.clone()], &[]));
         assert!(message.contains(&open.entry), "{message}");
-        // Nobody relies on it: the facade's own CREATE may be under way just as well.
+        // Nobody relies on it: the control table's own CREATE may be under way just as well.
         refused(may_end(&[], std::slice::from_ref(&open), &[]));
         // Somebody else's entry is none of our business.
         for token in ["", "chpub12:x", "other"] {
@@ -145,7 +145,7 @@ fn a_full_history_is_believed_as_far_as_it_reaches() {
         let recent = record.recent_with_self(oldest).pop().expect("itself");
         record.payload.recent = vec![recent; listed];
         let world = World::new(2, true);
-        world.lock().slot.push(VersionedRow { row: record.encode(), version: 900 });
+        world.lock().stored.push(VersionedRow { row: record.encode(), version: 900 });
         is_lost(&shown, &read(&world), now(1), &mut None)
     };
     assert_eq!(lost(RECENT_OPERATIONS_MAX, 6), Ok(false), "it may have been listed before");
@@ -159,7 +159,7 @@ fn read(world: &World) -> AuthorityRead {
 
 fn holding(phase: Phase, version: u64) -> World {
     let world = World::new(2, true);
-    world.lock().slot.push(VersionedRow { row: record_in(phase, 2).encode(), version });
+    world.lock().stored.push(VersionedRow { row: record_in(phase, 2).encode(), version });
     world
 }
 
@@ -173,13 +173,13 @@ fn with_the_facade_there_only_what_is_lost_ends() {
     let mut since = None;
     assert_eq!(look(&holding(Phase::InProgress, 5), 1, &mut since), Ok(false));
     assert_eq!(since, None);
-    // The row is gone, or the facade is another one.
+    // The row is gone, or the control table is another one.
     let empty = World::new(2, true);
     assert_eq!(look(&empty, 1, &mut since), Ok(true));
     let moved = Intent { root: RootId::draw(&random(3)), ..shown.clone() };
     assert_eq!(is_lost(&moved, &read(&empty), now(1), &mut since), Ok(true));
     assert_eq!(since, None);
-    // Older than shown: only when it stays so, and on every member.
+    // Older than shown: only when it stays so, and on every replica.
     let older = holding(Phase::Prepared, 4);
     let waits = look(&older, 1_000, &mut since).expect_err("may be a stale read");
     assert_eq!((waits.severity, waits.rule), (Severity::Wait, "C-13"));
@@ -188,10 +188,10 @@ fn with_the_facade_there_only_what_is_lost_ends() {
     assert_eq!(look(&older, 1_002 + STALE_READ_MS_MAX, &mut since), Ok(true));
     // A row that does not decode may be read again as well.
     let malformed = holding(Phase::Prepared, 5);
-    malformed.lock().slot.last_mut().expect("a row").row.payload.push('x');
+    malformed.lock().stored.last_mut().expect("a row").row.payload.push('x');
     let waits = look(&malformed, 1, &mut None).expect_err("says nothing");
     assert_eq!((waits.code, waits.severity), (ErrorCode::AuthorityMalformed, Severity::Wait));
-    older.lock().members[1].up = false;
+    older.lock().replicas[1].up = false;
     let silent = look(&older, 2_000 + STALE_READ_MS_MAX, &mut since).expect_err("may hold the newer record");
     assert_eq!((silent.severity, since), (Severity::Wait, None));
 }

@@ -6,9 +6,9 @@ use crate::support::ports::Worker;
 use crate::support::run::one;
 use crate::support::shards::sharded_world;
 use crate::support::verdicts::slot_name;
-use crate::support::world::{Execution, MemberSim, World};
+use crate::support::world::{Execution, ReplicaSim, World};
 use futures::executor::block_on;
-use publication_protocol::authority::control_table::{BINDING_KEY, FacadeBinding, FacadeSeen};
+use publication_protocol::authority::control_table::{BINDING_KEY, ControlTableBinding, ControlTableSeen};
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::{Mutation, MutationAnswer, MutationOutcome};
 use publication_protocol::driver::Memory;
@@ -24,15 +24,15 @@ use std::sync::Mutex;
 /// Each digit is a server, and shards are apart by blanks.
 fn layout(shards: &str) -> Inventory {
     let mut all = inventory(9);
-    let mut members = Vec::new();
+    let mut replicas = Vec::new();
     for (shard, servers) in (1..).zip(shards.split(' ')) {
         for (replica, digit) in (1..).zip(servers.bytes()) {
-            let mut member = all.members[usize::from(digit - b'1')].clone();
-            (member.shard, member.replica) = (shard, replica);
-            members.push(member);
+            let mut server = all.replicas[usize::from(digit - b'1')].clone();
+            (server.shard, server.number) = (shard, replica);
+            replicas.push(server);
         }
     }
-    all.members = members;
+    all.replicas = replicas;
     all
 }
 
@@ -47,7 +47,7 @@ struct Control {
 
 impl Control {
     fn bound_to(shards: &str) -> Self {
-        let binding = VersionedRow { row: FacadeBinding::of(&layout(shards)).encode(), version: 0 };
+        let binding = VersionedRow { row: ControlTableBinding::of(&layout(shards)).encode(), version: 0 };
         let rows = Mutex::new([(BINDING_KEY.to_owned(), binding)].into());
         Self { rows, copy: Rows::new(), servers: layout(shards) }
     }
@@ -59,7 +59,7 @@ impl Control {
         let followed = block_on(follow_cluster(root(), &self.servers, self, &clock));
         let binding = self.rows.lock().unwrap()[BINDING_KEY].clone();
         assert_eq!(
-            FacadeBinding::of(&self.servers).matches(&binding.row).is_ok(),
+            ControlTableBinding::of(&self.servers).matches(&binding.row).is_ok(),
             followed.is_ok(),
             "{shards}"
         );
@@ -70,10 +70,11 @@ impl Control {
 impl ControlTable for Control {
     async fn read_all(&self, key: &str) -> AuthorityRead {
         let (mut read, rows) = (AuthorityRead::default(), self.rows.lock().unwrap());
-        for member in &self.servers.members {
-            let rows = if member.server_uuid == server(9) { &self.copy } else { &rows };
-            read.rows.push((member.server_uuid.clone(), rows.get(key).cloned()));
-            read.facades.push((member.server_uuid.clone(), FacadeSeen::of("p", root(), &self.servers)));
+        for replica in &self.servers.replicas {
+            let rows = if replica.server_uuid == server(9) { &self.copy } else { &rows };
+            read.rows.push((replica.server_uuid.clone(), rows.get(key).cloned()));
+            read.control_tables
+                .push((replica.server_uuid.clone(), ControlTableSeen::of("p", root(), &self.servers)));
         }
         read
     }
@@ -130,7 +131,7 @@ fn a_new_shard_keeps_its_target_only_after_the_others_have_swapped() {
     let _ = one(&world, &intent(), Memory::default());
     world.lock().execute(0, 1);
     world.lock().shards = Some(&[2, 1]);
-    world.lock().members.push(MemberSim::new(3, [(TARGET.to_owned(), OLD)].into()));
+    world.lock().replicas.push(ReplicaSim::new(3, [(TARGET.to_owned(), OLD)].into()));
     let w = Worker::new(&world);
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
     let rebound = || block_on(follow_record(&slot_name(), &layout("12 3"), DEADLINES, &ports));

@@ -273,7 +273,7 @@ fn decide(servers: &Servers, decision: Decision) -> Outcome {
     servers.world.advance(2 * build::DEADLINES.visibility_wait_ms());
     let verdict = Verdict {
         uid: "v".into(),
-        operation: afresh.slot.record.operation,
+        operation: afresh.stored.record.operation,
         decision,
         evidence: afresh.digest(),
     };

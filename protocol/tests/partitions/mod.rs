@@ -17,7 +17,7 @@ use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::upkeep::{self, Upkeep};
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
 use publication_protocol::receipt::{Document, Scene, of, verify};
-use publication_protocol::record::{Record, Retained, Retention, Slot};
+use publication_protocol::record::{Record, Retained, Retention, StoredRecord};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::{Names, target_key};
 use servers::{SOURCE, Servers};
@@ -94,7 +94,7 @@ impl Object {
 }
 
 fn stored(servers: &Servers) -> Record {
-    Record::decode(&servers.world.lock().slot.last().expect("a record").row).expect("it decodes")
+    Record::decode(&servers.world.lock().stored.last().expect("a record").row).expect("it decodes")
 }
 
 /// Of a publication with a twin.
@@ -102,7 +102,7 @@ pub fn receipt() -> Document {
     let servers = Servers::new(1);
     usual().retaining().run(&servers);
     let record = stored(&servers);
-    of(Scene::of_slot(&Slot { record, version: 20 }, "p/c".into(), "0", 1), None)
+    of(Scene::of_stored(&StoredRecord { record, version: 20 }, "p/c".into(), "0", 1), None)
 }
 
 fn retained(servers: &Servers) -> Vec<Retained> {
@@ -115,7 +115,7 @@ fn keep_up(servers: &Servers) {
     let ports =
         Ports { control: &worker, catalog: servers, ddl: servers, owners: &worker, environment: &worker };
     let request = upkeep::Request {
-        slot: slot_name(),
+        stored: slot_name(),
         owner: build::owner(),
         deadlines: build::DEADLINES,
         retry: false,
@@ -124,24 +124,24 @@ fn keep_up(servers: &Servers) {
     block_on(upkeep::pass(request, &mut upkeep::Remembered::default(), &ports, || false));
 }
 
-/// Every member has these rows under the name.
+/// Every replica has these rows under the name.
 fn assert_rows(servers: &Servers, name: &str, wanted: &str) {
-    for (member, table) in servers.world.at(name).into_iter().enumerate() {
-        assert_eq!(servers.rows(table.expect("the table"), member), wanted, "{name} on member {member}");
+    for (replica, table) in servers.world.at(name).into_iter().enumerate() {
+        assert_eq!(servers.rows(table.expect("the table"), replica), wanted, "{name} on member {replica}");
     }
 }
 
 fn tables_left(servers: &Servers) -> usize {
-    servers.world.lock().members.iter().map(|member| member.tables.len()).max().unwrap_or(0)
+    servers.world.lock().replicas.iter().map(|replica| replica.tables.len()).max().unwrap_or(0)
 }
 
 fn put(servers: &Servers, name: &str, table: u64) {
     servers
         .world
         .lock()
-        .members
+        .replicas
         .iter_mut()
-        .for_each(|member| _ = member.tables.insert(name.to_owned(), table));
+        .for_each(|replica| _ = replica.tables.insert(name.to_owned(), table));
 }
 
 /// The object is refused with these words before anything is written.
@@ -198,7 +198,7 @@ fn a_table_that_is_a_target_is_no_candidate() {
     let (other, servers) = (Servers::new(1), Servers::new(1));
     usual().run(&other);
     let key = target_key(build::root(), "c", "db", SOURCE).to_string();
-    let mut row = other.world.lock().slot[0].clone();
+    let mut row = other.world.lock().stored[0].clone();
     row.row.target_key.clone_from(&key);
     servers.world.lock().others.insert(key, vec![row]);
     assert_refused(&servers, &usual(), ErrorCode::CandidateInvalid, "is the target of other publications");

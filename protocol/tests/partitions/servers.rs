@@ -15,11 +15,11 @@ use publication_protocol::driver::ports::{Ddl, Order, Processes, SendOutcome};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::observation::partitions::{
-    MemberPartitions, PartedTable, PartitionAnswer, PartitionAsk, Parts, TableLog,
+    PartedTable, PartitionAnswer, PartitionAsk, Parts, ReplicaPartitions, TableLog,
 };
 use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::record::VersionedRow;
 use publication_protocol::sql::local::Local;
 use publication_protocol::sql::parse;
@@ -83,7 +83,7 @@ impl Table {
 /// A REPLACE that has found its tables.
 #[derive(Debug, Clone)]
 struct Replace {
-    member: usize,
+    replica: usize,
     into: u64,
     from: (u64, String),
     partitions: Vec<String>,
@@ -93,7 +93,7 @@ struct Replace {
 pub struct State {
     /// By generation and shard.
     tables: BTreeMap<(u64, usize), Table>,
-    /// By generation and member: what a replica that has stopped fetching still shows.
+    /// By generation and replica: what a replica that has stopped fetching still shows.
     pub stale: BTreeMap<(u64, usize), Table>,
     /// For the next REPLACE statements, or with `any_statement` for the next statements.
     pub fates: VecDeque<Fate>,
@@ -107,7 +107,7 @@ pub struct State {
     pub mutating: bool,
     /// The tables show a plain engine, and the target's first part is still on disk.
     pub keeps_old_parts: bool,
-    /// So many reads after the commit catch the first member in a statement, and find no target there.
+    /// So many reads after the commit catch the first replica in a statement, and find no target there.
     pub torn_reads: u32,
     twins: u64,
     last_twin: (String, u64),
@@ -145,8 +145,8 @@ impl Servers {
         let world = World::new(2 * shards as u32, true);
         world.lock().shards = (shards == 2).then_some(&[2, 2][..]);
         world.lock().watch = Some(Box::new(Unjudged));
-        for member in &mut world.lock().members {
-            member.tables = BTreeMap::from([(TARGET.to_owned(), OLD), (SOURCE.to_owned(), NEW)]);
+        for replica in &mut world.lock().replicas {
+            replica.tables = BTreeMap::from([(TARGET.to_owned(), OLD), (SOURCE.to_owned(), NEW)]);
         }
         let servers = Self { world, shards, state: Arc::default() };
         for (table, id, row) in [(OLD, "a", "old"), (OLD, "z", "old"), (NEW, "a", "new"), (NEW, "b", "new")] {
@@ -177,14 +177,14 @@ impl Servers {
         }
     }
 
-    pub fn stop_fetching(&self, table: u64, member: usize) {
-        let now = self.seen(table, member);
-        self.state().stale.insert((table, member), now);
+    pub fn stop_fetching(&self, table: u64, replica: usize) {
+        let now = self.seen(table, replica);
+        self.state().stale.insert((table, replica), now);
     }
 
-    /// A table's rows on one member, such as `a:old z:old`.
-    pub fn rows(&self, table: u64, member: usize) -> String {
-        let partitions = self.seen(table, member).partitions;
+    /// A table's rows on one replica, such as `a:old z:old`.
+    pub fn rows(&self, table: u64, replica: usize) -> String {
+        let partitions = self.seen(table, replica).partitions;
         let rows =
             partitions.iter().flat_map(|(id, parts)| parts.iter().map(move |(_, row)| format!("{id}:{row}")));
         rows.collect::<Vec<_>>().join(" ")
@@ -192,7 +192,7 @@ impl Servers {
 
     pub fn deliver(&self) {
         let late = std::mem::take(&mut self.state().late);
-        late.into_iter().for_each(|(member, statement)| _ = self.run(member, &statement, Fate::Done));
+        late.into_iter().for_each(|(replica, statement)| _ = self.run(replica, &statement, Fate::Done));
     }
 
     pub fn finish(&self) {
@@ -204,39 +204,39 @@ impl Servers {
         Worker::new(&self.world)
     }
 
-    fn named(&self, member: usize, name: &str) -> Option<u64> {
-        self.world.lock().members[member].tables.get(name).copied()
+    fn named(&self, replica: usize, name: &str) -> Option<u64> {
+        self.world.lock().replicas[replica].tables.get(name).copied()
     }
 
-    fn seen(&self, table: u64, member: usize) -> Table {
+    fn seen(&self, table: u64, replica: usize) -> Table {
         let state = self.state();
         state
             .stale
-            .get(&(table, member))
-            .or(state.tables.get(&(table, member / 2)))
+            .get(&(table, replica))
+            .or(state.tables.get(&(table, replica / 2)))
             .cloned()
             .unwrap_or_default()
     }
 
     /// As ClickHouse does it: whatever the executing replica has of the source, even nothing, replaces the partition everywhere.
-    fn replace(&self, Replace { member, into, from, partitions }: &Replace) {
-        let (source, mut state) = (self.seen(from.0, *member), self.state());
+    fn replace(&self, Replace { replica, into, from, partitions }: &Replace) {
+        let (source, mut state) = (self.seen(from.0, *replica), self.state());
         for id in partitions {
-            let table = state.tables.entry((*into, member / 2)).or_default();
+            let table = state.tables.entry((*into, replica / 2)).or_default();
             table.partitions.remove(id);
             source.partitions.get(id).into_iter().flatten().for_each(|(_, row)| table.insert(id, row));
             table.log.push(Some((id.clone(), from.1.clone())));
             if *into == OLD {
-                *state.replaced.entry((member / 2, id.clone())).or_default() += 1;
+                *state.replaced.entry((replica / 2, id.clone())).or_default() += 1;
             }
         }
     }
 
     /// Whether the statement found its tables.
-    fn run(&self, member: usize, statement: &Local, fate: Fate) -> bool {
+    fn run(&self, replica: usize, statement: &Local, fate: Fate) -> bool {
         match statement {
             Local::Rename(pairs) => {
-                let (tables, (from, to)) = (&mut self.world.lock().members[member].tables, &pairs[0]);
+                let (tables, (from, to)) = (&mut self.world.lock().replicas[replica].tables, &pairs[0]);
                 tables.remove(&from.table).map(|table| tables.insert(to.table.clone(), table)).is_some()
             }
             Local::CreateTwin { table, .. } => {
@@ -245,15 +245,15 @@ impl Servers {
                     state.twins += 1;
                     state.last_twin = (table.table.clone(), 20 + state.twins);
                 }
-                let tables = &mut self.world.lock().members[member].tables;
+                let tables = &mut self.world.lock().replicas[replica].tables;
                 let is_new = tables.values().all(|known| *known != state.last_twin.1);
                 is_new && tables.insert(table.table.clone(), state.last_twin.1).is_none()
             }
             Local::ReplacePartitions { table, from, partitions } => {
-                let found = self.named(member, &table.table).zip(self.named(member, &from.table));
+                let found = self.named(replica, &table.table).zip(self.named(replica, &from.table));
                 let Some((into, source)) = found else { return false };
                 let partitions = partitions[..if fate == Fate::Half { 1 } else { partitions.len() }].to_vec();
-                let replace = Replace { member, into, from: (source, from.table.clone()), partitions };
+                let replace = Replace { replica, into, from: (source, from.table.clone()), partitions };
                 if fate == Fate::Running {
                     self.state().running.push(replace);
                 } else {
@@ -261,13 +261,13 @@ impl Servers {
                 }
                 true
             }
-            Local::DropTwin(twin) => self.world.lock().members[member].tables.remove(&twin.table).is_some(),
+            Local::DropTwin(twin) => self.world.lock().replicas[replica].tables.remove(&twin.table).is_some(),
             other => unreachable!("{other:?}"),
         }
     }
 
     fn send_one(&self, permit: LocalPermit) -> LocalOutcome {
-        let (member, statement) = (position(&permit.order().server), permit.order().statement.clone());
+        let (replica, statement) = (position(&permit.order().server), permit.order().statement.clone());
         assert!(permit.redeem(self.world.lock().now));
         let fated = self.state().any_statement || matches!(statement, Local::ReplacePartitions { .. });
         let fate = fated.then(|| self.state().fates.pop_front()).flatten().unwrap_or(Fate::Done);
@@ -276,8 +276,8 @@ impl Servers {
             Fate::Denied => return LocalOutcome::Failed(497),
             Fate::Invalid => return LocalOutcome::Failed(36),
             Fate::Lost => {}
-            Fate::Late => self.state().late.push((member, statement)),
-            _ if !self.run(member, &statement, fate) => return LocalOutcome::Failed(60),
+            Fate::Late => self.state().late.push((replica, statement)),
+            _ if !self.run(replica, &statement, fate) => return LocalOutcome::Failed(60),
             Fate::Done => return LocalOutcome::Done,
             Fate::Half => return LocalOutcome::Failed(999),
             Fate::AnswerLost | Fate::Running => {}
@@ -285,11 +285,11 @@ impl Servers {
         LocalOutcome::Unknown
     }
 
-    fn member_partitions(&self, member: usize, ask: &PartitionAsk) -> MemberPartitions {
+    fn member_partitions(&self, replica: usize, ask: &PartitionAsk) -> ReplicaPartitions {
         let of =
-            |name: &str| self.named(member, name).map(|table| self.seen(table, member)).unwrap_or_default();
+            |name: &str| self.named(replica, name).map(|table| self.seen(table, replica)).unwrap_or_default();
         let (target, listed) = (of(&ask.target), |id: &String| ask.partitions.contains(id));
-        let mut its = MemberPartitions::default();
+        let mut its = ReplicaPartitions::default();
         (its.target, its.source) = (target.shown(listed), of(&ask.source).shown(|_| true));
         its.target.partitions.values_mut().for_each(|parts| parts.mutating = self.state().mutating);
         if self.state().keeps_old_parts {
@@ -297,9 +297,9 @@ impl Servers {
             its.outdated.insert("a".into(), 1);
         }
         its.twin = of(ask.twin.as_deref().unwrap_or_default()).shown(listed);
-        let running = self.state().running.iter().filter(|replace| replace.member == member).count();
+        let running = self.state().running.iter().filter(|replace| replace.replica == replica).count();
         its.running = ask.running.as_ref().map_or(0, |_| running as u64);
-        if ask.logs.contains_key(&build::server(member as u32 + 1)) {
+        if ask.logs.contains_key(&build::server(replica as u32 + 1)) {
             let is_source =
                 |name: &String| ask.former_source.iter().chain([&ask.source]).any(|own| own == name);
             let mut log = TableLog::default();
@@ -318,15 +318,15 @@ fn position(server: &ServerUuid) -> usize {
 }
 
 impl FakeCatalog for Servers {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        let mut answer = self.worker().members(ask).await;
-        for member in answer.members.iter_mut().filter(|_| ask.health_of.as_deref() == Some(TARGET)) {
-            let newest = self.seen(OLD, position(&member.server_uuid)).log.len() as u64 - 1;
-            member.health.iter_mut().for_each(|health| health.log_max_index = newest);
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        let mut answer = self.worker().replicas(ask).await;
+        for replica in answer.replicas.iter_mut().filter(|_| ask.health_of.as_deref() == Some(TARGET)) {
+            let newest = self.seen(OLD, position(&replica.server_uuid)).log.len() as u64 - 1;
+            replica.health.iter_mut().for_each(|health| health.log_max_index = newest);
         }
         if self.world.phase().is_some_and(Phase::is_dispatched) && self.state().torn_reads > 0 {
             self.state().torn_reads -= 1;
-            answer.members[0].tables.insert(TARGET.to_owned(), TableFact::Absent);
+            answer.replicas[0].tables.insert(TARGET.to_owned(), TableFact::Absent);
         }
         answer
     }
@@ -335,7 +335,7 @@ impl FakeCatalog for Servers {
         let mut answer = self.worker().preflight(ask).await;
         let rights = if self.state().ungranted { &[][..] } else { &["ALTER DELETE", "SYSTEM SYNC REPLICA"] };
         let plain = Right::ALL.map(Right::access);
-        for facts in &mut answer.members {
+        for facts in &mut answer.replicas {
             facts.grants = plain.iter().chain(rights).map(|right| granted(right)).collect();
         }
         answer
@@ -347,8 +347,8 @@ impl FakeCatalog for Servers {
 
     async fn partitions(&self, ask: &PartitionAsk) -> PartitionAnswer {
         let mut answer = PartitionAnswer::default();
-        let one = |member: usize| (build::server(member as u32 + 1), self.member_partitions(member, ask));
-        answer.members = (0..2 * self.shards).map(one).collect();
+        let one = |replica: usize| (build::server(replica as u32 + 1), self.member_partitions(replica, ask));
+        answer.replicas = (0..2 * self.shards).map(one).collect();
         answer
     }
 

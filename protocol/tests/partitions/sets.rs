@@ -14,7 +14,7 @@ use publication_protocol::driver::set::{SetTracker, reconcile};
 use publication_protocol::driver::verdict::{self, Outcome, inspect, pass_repair};
 use publication_protocol::driver::{End, Memory, ObjectState, Report};
 use publication_protocol::receipt::{Scene, of, verify};
-use publication_protocol::record::{Direction, Slot, VersionedRow};
+use publication_protocol::record::{Direction, StoredRecord, VersionedRow};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::repair::RepairVerdict;
@@ -61,7 +61,7 @@ fn revert(servers: &Servers) {
     let found = block_on(inspect(&slot_name(), DEADLINES, memory, &ports));
     let afresh = found.expect("everybody answers").expect("a record");
     let verdict =
-        RepairVerdict::new("v".into(), afresh.slot.record.operation, Direction::Revert, afresh.digest());
+        RepairVerdict::new("v".into(), afresh.stored.record.operation, Direction::Revert, afresh.digest());
     let outcome = block_on(pass_repair(&slot_name(), &verdict, DEADLINES, memory, &ports));
     assert!(matches!(outcome, Outcome::Applied(_)), "{outcome:?}");
 }
@@ -98,8 +98,8 @@ fn a_twin_that_nobody_asked_for_pushes_out_no_retained_table() {
         record.extension.retained.push(kept);
     }
     let mut inner = servers.world.lock();
-    let version = inner.slot.len() as u64;
-    inner.slot.push(VersionedRow { row: record.encode(), version });
+    let version = inner.stored.len() as u64;
+    inner.stored.push(VersionedRow { row: record.encode(), version });
     drop(inner);
     super::keep_up(&servers);
     assert_eq!(super::retained(&servers), record.extension.retained);
@@ -110,7 +110,7 @@ fn a_twin_that_nobody_asked_for_pushes_out_no_retained_table() {
 #[test]
 fn a_source_that_changes_after_the_commit_blocks_the_set() {
     let is_committed = |servers: &Servers| {
-        let written = !servers.world.lock().slot.is_empty();
+        let written = !servers.world.lock().stored.is_empty();
         written && stored(servers).extension.set.is_some_and(|set| set.commit.is_some())
     };
     let killed_after = |call: u32| {
@@ -141,8 +141,8 @@ fn no_fate_of_a_statement_keeps_a_reverted_set_from_its_old_partitions() {
         let ended = (report.end, record.phase);
         assert_eq!(ended, (End::Failed, Phase::Abandoned), "{forth:?}, {back:?}: {:?}", report.findings);
         assert_rows(&servers, TARGET, "a:old z:old");
-        let slot = Slot { record, version: 40 };
-        let scene = Scene::of_slot(&slot, "p/c".into(), "0", 1);
+        let current = StoredRecord { record, version: 40 };
+        let scene = Scene::of_stored(&current, "p/c".into(), "0", 1);
         assert_eq!(verify(&of(scene, None)), []);
     }
 }
@@ -153,8 +153,8 @@ fn a_revert_needs_the_twin_but_not_the_candidate() {
     for (twin_is_gone, end, rows) in [(false, End::Failed, "a:old z:old"), (true, End::Stalled, PUBLISHED)] {
         let servers = torn(Fate::Done);
         let lost = if twin_is_gone { "__retired_" } else { "__part_" };
-        for member in &mut servers.world.lock().members {
-            member.tables.retain(|name, _| !name.contains(lost));
+        for replica in &mut servers.world.lock().replicas {
+            replica.tables.retain(|name, _| !name.contains(lost));
         }
         revert(&servers);
         let report = run(&servers);

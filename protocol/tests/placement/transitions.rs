@@ -1,7 +1,7 @@
 //! Section V: transitions on three in-memory servers, which judge every statement.
 #![allow(clippy::unwrap_used)]
 
-use crate::placing::ports::{Fault, World, copies, pinned, slot};
+use crate::placing::ports::{Fault, World, copies, pinned, stored};
 use crate::placing::run::play;
 use crate::support::build::{self, TARGET};
 use crate::support::proof::number;
@@ -11,8 +11,8 @@ use publication_protocol::driver::drift::Published;
 use publication_protocol::driver::placement::{Outcome, Ports, Remembered, Request, State, pass, preview};
 use publication_protocol::driver::upkeep::Upkeep;
 use publication_protocol::driver::{End, Memory, verdict};
-use publication_protocol::observation::inventory::{Inventory, Member};
-use publication_protocol::placement::{Goal, Step, Wish, keeps_pins};
+use publication_protocol::observation::inventory::{Inventory, Replica};
+use publication_protocol::placement::{Goal, Selection, Step, keeps_pins};
 use publication_protocol::record::{Record, VersionedRow};
 use publication_protocol::sql::local::Local;
 use publication_protocol::types::code::ErrorCode;
@@ -67,7 +67,7 @@ fn copies_stay_until_a_reclaim_and_a_count_prefers_the_holders() {
     let placement = record.extension.placement.clone().unwrap();
     assert_eq!(
         (record.phase, placement.surplus, world.lock().statements.len()),
-        (Phase::Completed, vec![build::member(1)], 0)
+        (Phase::Completed, vec![build::replica(1)], 0)
     );
     settled(&world, &copies(2, true), &[1, 2]);
     settled(&world, &copies(3, false), &[0, 1, 2]);
@@ -96,7 +96,7 @@ fn two_passes_at_the_same_instant_never_write_the_same_row() {
 fn bad_input_writes_and_sends_nothing() {
     let world = World::default();
     let named = |names: &[&str]| Goal::Place {
-        wish: Wish::Members(names.iter().map(|n| (*n).into()).collect()),
+        selection: Selection::Replicas(names.iter().map(|n| (*n).into()).collect()),
         reclaim: true,
     };
     says(&run(&world, &copies(0, true)), ErrorCode::SpecInvalid, "at least 1");
@@ -114,7 +114,7 @@ fn nothing_opens_unasked_or_while_stopping_and_the_plan_is_what_is_sent() {
     let world = on(&[0]);
     let before = world.lock().row.clone();
     let ports = Ports { control: &world, catalog: &world, ddl: &world, environment: &world };
-    let mut request = Request::new(slot(), build::owner(), pinned(&[1], true));
+    let mut request = Request::new(stored(), build::owner(), pinned(&[1], true));
     assert_eq!(block_on(pass(&request, &mut Remembered::default(), &ports, || true)).state, State::Held);
     request.may_open = false;
     assert_eq!(
@@ -127,7 +127,7 @@ fn nothing_opens_unasked_or_while_stopping_and_the_plan_is_what_is_sent() {
     settled(&world, &request.goal, &[1]);
     let planned = plan.statements.iter().filter_map(|planned| match &planned.step {
         Step::Send(statement) => {
-            Some((planned.member.replica as usize - 1, std::mem::discriminant(statement)))
+            Some((planned.replica.number as usize - 1, std::mem::discriminant(statement)))
         }
         _ => None,
     });
@@ -146,7 +146,7 @@ fn a_transition_and_a_publication_exclude_each_other_and_hand_on_what_they_know(
     assert_eq!(Upkeep::new(Vec::new()).due_ms(&record), None, "an expiry does not resume it");
     let publish = |row: Option<VersionedRow>| {
         let publishing = Publishing::new(3, true);
-        publishing.lock().slot.extend(row);
+        publishing.lock().stored.extend(row);
         let report = crate::support::run::one(&publishing, &build::intent(), Memory::default()).unwrap();
         (report, publishing)
     };
@@ -158,7 +158,7 @@ fn a_transition_and_a_publication_exclude_each_other_and_hand_on_what_they_know(
 
     let world = on(&[0, 1, 2]);
     let (_, publishing) = publish(world.lock().row.clone());
-    let history = publishing.lock().slot.clone();
+    let history = publishing.lock().stored.clone();
     let prepared = history.iter().find(|found| found.row.phase == "PREPARED").unwrap();
     assert!(Record::decode(&prepared.row).unwrap().extension.placement.unwrap().pinned);
     world.lock().row = Some(prepared.clone());
@@ -238,7 +238,7 @@ fn a_holder_that_is_down_is_waited_for_and_a_pin_that_is_down_is_forgotten() {
     let world = on(&[0]);
     world.lock().crash(1);
     assert_eq!(run(&world, &pinned(&[1], true)).open, Some(true));
-    assert_eq!(run(&world, &copies(1, true)).view.unwrap().wanted, [build::member(1)]);
+    assert_eq!(run(&world, &copies(1, true)).view.unwrap().wanted, [build::replica(1)]);
 }
 
 // proves: V-3
@@ -323,7 +323,7 @@ fn ending_a_transition_adds_and_takes_away_no_live_table() {
     world.lock().all[1].fetches_stopped = true;
     assert_eq!(run(&world, &pinned(&[1], true)).open, Some(true));
     settled(&world, &Goal::End, &[0]);
-    assert_eq!(world.lock().record().unwrap().extension.placement.unwrap().holders, [build::member(1)]);
+    assert_eq!(world.lock().record().unwrap().extension.placement.unwrap().holders, [build::replica(1)]);
 }
 
 // proves: V-2
@@ -358,8 +358,8 @@ fn a_pinned_replica_may_be_rebuilt_but_not_removed() {
     let world = on(&[0, 1]);
     let record = world.lock().record().unwrap();
     let without = |gone: u32| {
-        let members: Vec<Member> = (1..=3).filter(|n| *n != gone).map(build::member).collect();
-        keeps_pins(&record, &Inventory { members, ..build::inventory(3) })
+        let replicas: Vec<Replica> = (1..=3).filter(|n| *n != gone).map(build::replica).collect();
+        keeps_pins(&record, &Inventory { replicas, ..build::inventory(3) })
     };
     assert_eq!(without(3), Ok(()));
     assert!(without(2).unwrap_err().message.contains(&format!("db.{TARGET} is pinned to h2:9000")));

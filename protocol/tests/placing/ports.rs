@@ -3,9 +3,9 @@
 use super::servers::{Late, SERVERS, Server, Servers, Table};
 use crate::support::build::{self, OLD, TARGET};
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
-use publication_protocol::admission::activity::{ActivityAnswer, Forwarder, MemberActivity, RunningQuery};
+use publication_protocol::admission::activity::{ActivityAnswer, Forwarder, ReplicaActivity, RunningQuery};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::authority::control_table::FacadeSeen;
+use publication_protocol::authority::control_table::ControlTableSeen;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::refusal::Refusal;
@@ -15,13 +15,13 @@ use publication_protocol::driver::placement::{
     self, Finalize, Outcome, Ports, Remembered, Request, View, finalize,
 };
 use publication_protocol::driver::ports::{ControlTable, Ddl, Environment, Order, SendOutcome};
-use publication_protocol::driver::verdict::{self, SlotName};
+use publication_protocol::driver::verdict::{self, RecordName};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{NotAGeneration, TableFact};
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::observation::queue::QueueRow;
-use publication_protocol::placement::{CopiesAnswer, CopiesAsk, Found, Goal, MemberCopies, Part, Wish};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
+use publication_protocol::placement::{CopiesAnswer, CopiesAsk, Found, Goal, Part, ReplicaCopies, Selection};
 use publication_protocol::record::VersionedRow;
 use publication_protocol::sql::local::Local;
 use publication_protocol::sql::parse::TableName;
@@ -52,20 +52,20 @@ pub struct World {
     faults: Arc<Mutex<Faults>>,
 }
 
-pub fn slot() -> SlotName {
+pub fn stored() -> RecordName {
     let (cluster, database, target) = ("c".into(), "db".into(), TARGET.into());
-    SlotName { root: build::root(), cluster, database, target, declared_internal_replication: false }
+    RecordName { root: build::root(), cluster, database, target, declared_internal_replication: false }
 }
 
 pub fn pinned(servers: &[usize], reclaim: bool) -> Goal {
     Goal::Place {
-        wish: Wish::Members(servers.iter().map(|at| format!("h{}:9000", at + 1)).collect()),
+        selection: Selection::Replicas(servers.iter().map(|at| format!("h{}:9000", at + 1)).collect()),
         reclaim,
     }
 }
 
 pub fn copies(count: u32, reclaim: bool) -> Goal {
-    Goal::Place { wish: Wish::Copies(count), reclaim }
+    Goal::Place { selection: Selection::Copies(count), reclaim }
 }
 
 impl Default for World {
@@ -92,14 +92,14 @@ impl World {
 
     pub async fn pass(&self, goal: Goal, remembered: &mut Remembered) -> Outcome {
         let ports = Ports { control: self, catalog: self, ddl: self, environment: self };
-        placement::pass(&Request::new(slot(), build::owner(), goal), remembered, &ports, || false).await
+        placement::pass(&Request::new(stored(), build::owner(), goal), remembered, &ports, || false).await
     }
 
     /// A person quotes this status in a `PlacementFinalized` verdict.
     pub async fn give_up(&self, view: &View) -> verdict::Outcome {
         let uid = format!("verdict-{}", self.lock().next());
         let verdict = Finalize::new(uid, view.operation.unwrap(), view.evidence.unwrap());
-        finalize(&slot(), &verdict, &mut Memory::default(), (self, self, self)).await
+        finalize(&stored(), &verdict, &mut Memory::default(), (self, self, self)).await
     }
 
     async fn call<T>(&self, effect: impl FnOnce(&mut Servers) -> T + Send) -> T {
@@ -140,13 +140,13 @@ impl ControlTable for World {
     async fn read_all(&self, _: &str) -> AuthorityRead {
         self.call(|servers| {
             let mut read = AuthorityRead::default();
-            let facade = FacadeSeen::of("publication", build::root(), &servers.inventory());
+            let control_table = ControlTableSeen::of("publication", build::root(), &servers.inventory());
             for at in 0..SERVERS {
                 if servers.all[at].down {
                     read.failures.push(silent(at));
                 } else {
                     read.rows.push((servers.uuid(at), servers.row.clone()));
-                    read.facades.push((servers.uuid(at), facade.clone()));
+                    read.control_tables.push((servers.uuid(at), control_table.clone()));
                 }
             }
             read
@@ -189,7 +189,7 @@ fn found(servers: &Servers, at: usize, table: &Table) -> Found {
 }
 
 impl FakeCatalog for World {
-    async fn members(&self, _: &MembersAsk) -> MembersAnswer {
+    async fn replicas(&self, _: &ReplicasAsk) -> ReplicasAnswer {
         panic!("a transition reads the copies")
     }
 
@@ -207,7 +207,7 @@ impl FakeCatalog for World {
                 answer.failures.push(silent(at));
                 continue;
             }
-            let mut its = MemberCopies::empty(servers.uuid(at), build::view(SERVERS as u32, at as u32 + 1));
+            let mut its = ReplicaCopies::empty(servers.uuid(at), build::view(SERVERS as u32, at as u32 + 1));
             its.macros.insert("replica".into(), format!("r{}", at + 1));
             its.hidden.clone_from(&servers.all[at].hidden);
             its.tables = servers.all[at]
@@ -215,7 +215,7 @@ impl FakeCatalog for World {
                 .iter()
                 .map(|(name, it)| (name.clone(), found(&servers, at, it)))
                 .collect();
-            answer.members.push(its);
+            answer.replicas.push(its);
         }
         answer
     }
@@ -223,7 +223,7 @@ impl FakeCatalog for World {
     async fn activity(&self) -> ActivityAnswer {
         self.call(|servers| {
             let its = |at: usize| {
-                let mut its = MemberActivity::idle(servers.uuid(at));
+                let mut its = ReplicaActivity::idle(servers.uuid(at));
                 let query = |id: &u64| RunningQuery { id: format!("insert-{id}"), ..RunningQuery::default() };
                 its.queries = servers.all[at].inserts.iter().map(query).collect();
                 its.forwarders.extend(servers.all[at].fed.then(|| Forwarder {
@@ -237,7 +237,7 @@ impl FakeCatalog for World {
             };
             let (down, up): (Vec<usize>, Vec<usize>) = (0..SERVERS).partition(|at| servers.all[*at].down);
             ActivityAnswer {
-                members: up.into_iter().map(its).collect(),
+                replicas: up.into_iter().map(its).collect(),
                 failures: down.into_iter().map(silent).collect(),
             }
         })

@@ -3,7 +3,7 @@
 use crate::support::build::{self, TARGET};
 use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::authority::{Mutation, MutationOutcome};
-use publication_protocol::observation::inventory::{Inventory, Member};
+use publication_protocol::observation::inventory::{Inventory, Replica};
 use publication_protocol::record::{Record, VersionedRow};
 use publication_protocol::sql::local::Local;
 use publication_protocol::types::identity::ServerUuid;
@@ -106,8 +106,8 @@ impl Servers {
     }
 
     pub fn inventory(&self) -> Inventory {
-        let member = |at: usize| Member { server_uuid: self.uuid(at), ..build::member(at as u32 + 1) };
-        Inventory { cluster: "c".into(), members: (0..SERVERS).map(member).collect() }
+        let replica = |at: usize| Replica { server_uuid: self.uuid(at), ..build::replica(at as u32 + 1) };
+        Inventory { cluster: "c".into(), replicas: (0..SERVERS).map(replica).collect() }
     }
 
     pub fn record(&self) -> Option<Record> {

@@ -18,7 +18,7 @@ fn found(terms: &Terms, (engine, text): Dependent<'_>, [old, new]: [&str; 2]) ->
         create_query: format!("CREATE TABLE db.{name} {text}"),
     };
     let mut answer = unobstructed(2, true);
-    answer.members[1].definitions = vec![
+    answer.replicas[1].definitions = vec![
         define(engine, "v", text),
         define("MergeTree", TARGET, old),
         define("MergeTree", CANDIDATE, new),

@@ -1,4 +1,4 @@
-//! Preflight over facts of members: each obstacle gives its finding, with member, object and remedy; and where the
+//! Preflight over facts of replicas: each obstacle gives its finding, with replica, object and remedy; and where the
 //! driver puts it.
 #![allow(clippy::panic)]
 
@@ -7,7 +7,7 @@ use crate::support::facts::{SECOND, is_of_candidate, judged, one, says, table, u
 use crate::support::stepper::Stepper;
 use crate::support::world::World;
 use publication_protocol::admission::preflight::{
-    ConfiguredDictionary, Definition, DependentKind, Grant, MemberFacts, Policy, PreflightAnswer,
+    ConfiguredDictionary, Definition, DependentKind, Grant, Policy, PreflightAnswer, ReplicaFacts,
 };
 use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::{End, PortAnswer, PortCall};
@@ -17,8 +17,8 @@ use std::collections::BTreeSet;
 
 type Change<'a> = &'a dyn Fn(&mut PreflightAnswer);
 
-fn second(change: impl FnOnce(&mut MemberFacts)) -> impl FnOnce(&mut PreflightAnswer) {
-    |answer| change(&mut answer.members[1])
+fn second(change: impl FnOnce(&mut ReplicaFacts)) -> impl FnOnce(&mut PreflightAnswer) {
+    |answer| change(&mut answer.replicas[1])
 }
 
 fn define(engine: &str, name: &str, text: &str) -> Definition {
@@ -36,7 +36,7 @@ fn nothing_in_the_way_is_nothing_found() {
 #[test]
 fn a_view_does_not_depend_on_itself() {
     let view = define("View", TARGET, "CREATE VIEW db.t (`id` UInt64) AS SELECT id FROM db.other");
-    assert_eq!(judged(true, &[], |answer| answer.members[1].definitions.push(view.clone())), vec![]);
+    assert_eq!(judged(true, &[], |answer| answer.replicas[1].definitions.push(view.clone())), vec![]);
 }
 
 /// Kind, name, text, and what the finding says of it.
@@ -107,7 +107,7 @@ fn kind_of(engine: &str) -> DependentKind {
 fn definitions_that_refer_to_a_name_block_until_their_kind_is_accepted() {
     for (engine, name, text, said) in DEFINED {
         let change =
-            |answer: &mut PreflightAnswer| answer.members[1].definitions.push(define(engine, name, text));
+            |answer: &mut PreflightAnswer| answer.replicas[1].definitions.push(define(engine, name, text));
         let findings = judged(true, &[], change);
         let finding = findings.first().unwrap_or_else(|| panic!("{text}"));
         assert_eq!((finding.code, finding.rule), (ErrorCode::DependentsPresent, "B-9"));
@@ -137,7 +137,7 @@ fn texts_that_only_look_like_it_are_not_dependents() {
         "CREATE VIEW db.v AS SELECT db, t FROM db.other /* FROM db.t */",
         "CREATE VIEW db.v AS SELECT * FROM db.`t__pub_1x`",
     ] {
-        let found = judged(true, &[], |a| a.members[0].definitions.push(define("View", "v", text)));
+        let found = judged(true, &[], |a| a.replicas[0].definitions.push(define("View", "v", text)));
         assert_eq!(found, vec![], "{text}");
     }
 }
@@ -147,13 +147,13 @@ fn texts_that_only_look_like_it_are_not_dependents() {
 fn one_object_on_several_members_is_one_finding_that_names_them_all() {
     let text = "CREATE VIEW db.v AS SELECT * FROM db.t";
     let found = judged(true, &[], |answer| {
-        answer.members.iter_mut().for_each(|m| m.definitions.push(define("View", "v", text)));
+        answer.replicas.iter_mut().for_each(|m| m.definitions.push(define("View", "v", text)));
     });
     says(&one(found), &["h1:9000 (replica 1), h2:9000 (replica 2)"]);
 }
 
 fn loads(name: &str, dependent: &str, answer: &mut PreflightAnswer) {
-    let of = answer.members[1].tables.iter_mut().find(|t| t.name == name);
+    let of = answer.replicas[1].tables.iter_mut().find(|t| t.name == name);
     of.expect("the table").loading_dependents.push(table("db", dependent));
 }
 
@@ -174,7 +174,7 @@ fn what_the_server_would_refuse_cannot_be_accepted() {
     // By default a server refuses to rename what a dictionary loads from: the retire step, or the publication.
     for target in [true, false] {
         let refused = one(judged(target, &all, |answer| {
-            answer.members[1].definitions.push(dictionary(CANDIDATE));
+            answer.replicas[1].definitions.push(dictionary(CANDIDATE));
             loads(CANDIDATE, "d", answer);
         }));
         assert_eq!((refused.code, refused.severity), (ErrorCode::DependentsPresent, Severity::Block));
@@ -182,7 +182,7 @@ fn what_the_server_would_refuse_cannot_be_accepted() {
     }
     // Nobody renames the target's name, and EXCHANGE is never refused.
     let target = one(judged(true, &all, |answer| {
-        answer.members[1].definitions.push(dictionary(TARGET));
+        answer.replicas[1].definitions.push(dictionary(TARGET));
         loads(TARGET, "d", answer);
     }));
     assert_eq!(target.severity, Severity::Warn);
@@ -193,11 +193,11 @@ fn what_the_server_would_refuse_cannot_be_accepted() {
     // Views count where the server is told to look at references.
     let view = define("View", "v", "CREATE VIEW db.v AS SELECT * FROM db.t__pub_1");
     let strict = one(judged(true, &all, |answer| {
-        answer.members[1].definitions.push(view.clone());
-        answer.members[1].limits.checks_references = true;
+        answer.replicas[1].definitions.push(view.clone());
+        answer.replicas[1].limits.checks_references = true;
     }));
     assert_eq!(strict.severity, Severity::Block);
-    let lax = one(judged(true, &all, |answer| answer.members[1].definitions.push(view.clone())));
+    let lax = one(judged(true, &all, |answer| answer.replicas[1].definitions.push(view.clone())));
     assert_eq!(lax.severity, Severity::Warn);
 }
 
@@ -216,16 +216,16 @@ fn configured_dictionaries_policies_and_column_grants_are_listed() {
     };
     let dictionary = |answer: &mut PreflightAnswer| {
         let source = "ClickHouse: db.t, where: id > 1".into();
-        answer.members[1].configured.push(ConfiguredDictionary { name: "conf".into(), source });
+        answer.replicas[1].configured.push(ConfiguredDictionary { name: "conf".into(), source });
     };
     let policy = |answer: &mut PreflightAnswer| {
-        answer.members[1].policies.push(Policy {
+        answer.replicas[1].policies.push(Policy {
             name: "tenant".into(),
             table: TARGET.into(),
             effect: "1".into(),
         });
     };
-    let grant = |answer: &mut PreflightAnswer| answer.members[1].grants.push(column(TARGET));
+    let grant = |answer: &mut PreflightAnswer| answer.replicas[1].grants.push(column(TARGET));
     let cases: [(DependentKind, Change<'_>, &str); 3] = [
         (DependentKind::Dictionary, &dictionary, "dictionary conf (from the server's configuration) reads t"),
         (DependentKind::RowPolicy, &policy, "row policy tenant is on t and not on t__pub_1"),
@@ -238,7 +238,7 @@ fn configured_dictionaries_policies_and_column_grants_are_listed() {
         assert_eq!(one(judged(true, &[kind], change)).severity, Severity::Warn);
     }
     let by_query = |answer: &mut PreflightAnswer| {
-        answer.members[1]
+        answer.replicas[1]
             .configured
             .push(ConfiguredDictionary { name: "conf".into(), source: "ClickHouse: db.".into() });
     };
@@ -252,11 +252,11 @@ fn configured_dictionaries_policies_and_column_grants_are_listed() {
     );
     let other = judged(true, &[], |answer| {
         let source = "ClickHouse: db.other".into();
-        answer.members[1].configured.push(ConfiguredDictionary { name: "conf".into(), source });
+        answer.replicas[1].configured.push(ConfiguredDictionary { name: "conf".into(), source });
     });
     assert_eq!(other, vec![]);
     // The same grant on both names changes nothing for anybody.
-    let both = judged(true, &[], |a| a.members[1].grants.extend([column(TARGET), column(CANDIDATE)]));
+    let both = judged(true, &[], |a| a.replicas[1].grants.extend([column(TARGET), column(CANDIDATE)]));
     assert_eq!(both, vec![]);
 }
 
@@ -269,7 +269,7 @@ fn a_policy_must_guard_the_rows_under_every_name_that_they_get() {
             table: (*name).into(),
             effect: (*effect).into(),
         };
-        let found = judged(target, &[], |a| a.members[1].policies.extend(policies.iter().map(policy)));
+        let found = judged(target, &[], |a| a.replicas[1].policies.extend(policies.iter().map(policy)));
         found.into_iter().map(|f| (f.severity, f.message)).collect::<Vec<_>>()
     };
     // Another one under the same name guards other rows.
@@ -304,13 +304,13 @@ fn an_obstacle_ends_the_pass_before_anything_is_written() {
     second(|m| m.policies.push(Policy { name: "tenant".into(), table: TARGET.into(), effect: "1".into() }))(
         &mut answer,
     );
-    answer.members[1].server_version = "25.9".into();
+    answer.replicas[1].server_version = "25.9".into();
     let report = stepper.finish(PortAnswer::Examined(Answer::Preflight(answer)));
     assert_eq!(report.end, End::Stalled);
     let severities: Vec<Severity> = report.findings.iter().map(|f| f.severity).collect();
     assert_eq!(severities, [Severity::Block, Severity::Warn], "worst first");
     assert_eq!((world.counts().mutations, world.counts().sends), (0, 0));
-    assert!(report.converged && report.slot.is_none());
+    assert!(report.converged && report.stored.is_none());
 }
 
 // proves: B-9

@@ -1,4 +1,4 @@
-//! Preflight over facts of members: the rights of the operator's user.
+//! Preflight over facts of replicas: the rights of the operator's user.
 #![allow(clippy::panic)]
 
 use crate::support::facts::{SECOND, granted, judged, one, says, table};
@@ -17,7 +17,7 @@ fn scoped(access: &str, database: &str, on: Option<&str>) -> Grant {
 fn least() -> Vec<Grant> {
     let grant = |right: Right| match right.on() {
         Object::Published => scoped(right.access(), "db", None),
-        Object::Facade => scoped(right.access(), "publication", Some("publication_authority")),
+        Object::ControlTable => scoped(right.access(), "publication", Some("publication_authority")),
         Object::System => scoped(right.access(), "system", None),
         Object::Everything | Object::Engine => granted(right.access()),
     };
@@ -28,11 +28,11 @@ fn least() -> Vec<Grant> {
 // proves: K19, B-9
 #[test]
 fn the_least_rights_suffice_and_each_of_them_is_missed() {
-    assert_eq!(judged(true, &[], |a| a.members[1].grants = least()), vec![]);
+    assert_eq!(judged(true, &[], |a| a.replicas[1].grants = least()), vec![]);
     for (at, right) in Right::ALL.into_iter().enumerate() {
         let found = judged(true, &[], |a| {
-            a.members[1].grants = least();
-            a.members[1].grants.remove(at);
+            a.replicas[1].grants = least();
+            a.replicas[1].grants.remove(at);
         });
         if right.told() == Told::ByRefusal {
             assert_eq!(found, vec![], "{right:?}");
@@ -42,7 +42,7 @@ fn the_least_rights_suffice_and_each_of_them_is_missed() {
         assert_eq!((finding.code, finding.severity), (ErrorCode::AccessDenied, Severity::Block), "{right:?}");
         let (lacking, granted) = match right.on() {
             Object::Published => ("db.t__retired_*", "ON `db`.* TO <user>"),
-            Object::Facade => {
+            Object::ControlTable => {
                 ("publication.publication_authority", "ON `publication`.`publication_authority` TO")
             }
             _ => ("ON *.*; run there: ", "ON *.* TO <user>"),
@@ -50,7 +50,7 @@ fn the_least_rights_suffice_and_each_of_them_is_missed() {
         let right = right.access();
         says(&finding, &[SECOND, lacking, &format!("GRANT {right} {granted}"), &format!("{right} ON ")]);
     }
-    let nothing = one(judged(true, &[], |a| a.members[1].grants.clear()));
+    let nothing = one(judged(true, &[], |a| a.replicas[1].grants.clear()));
     says(
         &nothing,
         &[
@@ -81,7 +81,7 @@ fn dictionaries_are_seen_only_through_a_right_that_is_whole() {
         (with(&[granted("SELECT")]), false),
     ];
     for (at, (grants, suffice)) in cases.into_iter().enumerate() {
-        let found = judged(false, &[], |a| a.members[1].grants.clone_from(&grants));
+        let found = judged(false, &[], |a| a.replicas[1].grants.clone_from(&grants));
         assert_eq!(found.is_empty(), suffice, "case {at}: {found:?}");
         if !suffice {
             let run = "GRANT SHOW DICTIONARIES ON *.* TO <user>";
@@ -93,9 +93,9 @@ fn dictionaries_are_seen_only_through_a_right_that_is_whole() {
 // proves: B-4
 #[test]
 fn statements_are_made_from_the_list_with_names_quoted() {
-    let facade = table("control`db", "publication_authority");
+    let control_table = table("control`db", "publication_authority");
     let databases = [DatabaseScope::Name("s\\h".into()), DatabaseScope::Prefix("mart_".into())];
-    let to = Grantee { user: Some("o'x`y\n"), databases: &databases, facade: &facade };
+    let to = Grantee { user: Some("o'x`y\n"), databases: &databases, control_table: &control_table };
     let all = statements(&Right::ALL, &to);
     let text: String = all.iter().map(|statement| format!("{};\n", statement.sql)).collect();
     insta::assert_snapshot!(text);
@@ -163,7 +163,7 @@ fn roles_groups_prefixes_and_revocations_are_understood() {
         (somewhere, false),
     ];
     for (at, (grants, suffice)) in cases.into_iter().enumerate() {
-        let found = judged(true, &[], |a| a.members[1].grants.clone_from(&grants));
+        let found = judged(true, &[], |a| a.replicas[1].grants.clone_from(&grants));
         assert_eq!(found.is_empty(), suffice, "case {at}: {found:?}");
     }
 }
@@ -187,7 +187,7 @@ fn tables_are_seen_only_through_a_right_that_is_whole() {
         (with(&[granted("SHOW"), taken("SHOW TABLES")]), false),
     ];
     for (at, (grants, suffice)) in cases.into_iter().enumerate() {
-        let found = judged(true, &[], |a| a.members[1].grants.clone_from(&grants));
+        let found = judged(true, &[], |a| a.replicas[1].grants.clone_from(&grants));
         assert_eq!(found.is_empty(), suffice, "case {at}: {found:?}");
         if !suffice {
             says(&one(found), &["SHOW TABLES", "; run there: GRANT ", SECOND]);
@@ -198,9 +198,9 @@ fn tables_are_seen_only_through_a_right_that_is_whole() {
 // proves: B-4
 #[test]
 fn a_cluster_lacks_what_every_publication_takes_and_is_warned_of_the_rest() {
-    let facade = table("publication", "publication_authority");
+    let control_table = table("publication", "publication_authority");
     let databases = [DatabaseScope::Name("db".into())];
-    let to = Grantee { user: None, databases: &databases, facade: &facade };
+    let to = Grantee { user: None, databases: &databases, control_table: &control_table };
     assert_eq!(cluster_rights(&to, true, &least(), SECOND), vec![]);
     let without = |of: fn(Object) -> bool| -> Vec<Grant> {
         Right::ALL
@@ -213,7 +213,7 @@ fn a_cluster_lacks_what_every_publication_takes_and_is_warned_of_the_rest() {
     let nowhere = one(cluster_rights(&to, true, &without(|on| on == Object::Published), SECOND));
     assert_eq!((nowhere.code, nowhere.severity), (ErrorCode::AccessDenied, Severity::Warn));
     says(&nowhere, &["allows more tables", SECOND, "DROP TABLE ON db.*"]);
-    let without_facade = one(cluster_rights(&to, true, &without(|on| on == Object::Facade), SECOND));
+    let without_facade = one(cluster_rights(&to, true, &without(|on| on == Object::ControlTable), SECOND));
     assert_eq!(without_facade.severity, Severity::Block);
     says(&without_facade, &["the operator's user lacks", SECOND, "ON publication.publication_authority"]);
 }
@@ -241,8 +241,8 @@ fn a_first_publication_takes_less_of_each_name() {
             _ => grant,
         })
     };
-    assert_eq!(judged(false, &[], |a| a.members[1].grants = exact().collect()), vec![]);
-    assert_eq!(judged(true, &[], |a| a.members[1].grants = exact().collect()).len(), 1);
+    assert_eq!(judged(false, &[], |a| a.replicas[1].grants = exact().collect()), vec![]);
+    assert_eq!(judged(true, &[], |a| a.replicas[1].grants = exact().collect()).len(), 1);
 }
 
 // proves: B-4, K19
@@ -269,7 +269,7 @@ fn the_narrowest_grant_or_revocation_decides() {
     for given in 0..scopes.len() {
         for revoked in 0..scopes.len() {
             let found = judged(true, &[], |answer| {
-                answer.members[1].grants.extend([insert(given, false), insert(revoked, true)]);
+                answer.replicas[1].grants.extend([insert(given, false), insert(revoked, true)]);
             });
             assert_eq!(
                 found.is_empty(),

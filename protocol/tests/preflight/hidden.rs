@@ -16,7 +16,7 @@ fn an_empty_definition_blocks_whatever_is_accepted() {
     let all = [DependentKind::View, DependentKind::MaterializedView, DependentKind::Dictionary];
     for engine in ["View", "MaterializedView", "Dictionary", "Distributed", "Buffer", "Merge", "Proxy"] {
         let found =
-            one(judged(true, &all, |it| it.members[1].definitions.push(undefined("in", "x", engine))));
+            one(judged(true, &all, |it| it.replicas[1].definitions.push(undefined("in", "x", engine))));
         assert_eq!((found.severity, found.code), (Severity::Block, ErrorCode::AccessDenied), "{engine}");
         says(&found, &["in.x", "GRANT SHOW COLUMNS ON *.* TO <user>"]);
     }
@@ -34,9 +34,9 @@ fn show_users_is_required_where_it_shows_queued_inserts() {
     ] {
         for is_revoked in [false, true] {
             let mut found = judged(true, &[], |answer| {
-                answer.members.iter_mut().for_each(|its| its.server_version = version.into());
+                answer.replicas.iter_mut().for_each(|its| its.server_version = version.into());
                 let revoke = Grant { revoked: true, ..granted("SHOW USERS") };
-                answer.members[1].grants.extend(is_revoked.then_some(revoke));
+                answer.replicas[1].grants.extend(is_revoked.then_some(revoke));
             });
             assert_eq!(found.len(), usize::from(is_required && is_revoked), "{version}: {found:?}");
             if let Some(finding) = found.pop() {
@@ -52,7 +52,7 @@ fn show_users_is_required_where_it_shows_queued_inserts() {
 fn a_row_policy_on_a_system_table_blocks() {
     let filtered = undefined("system", "processes", FILTERED_SYSTEM_TABLE);
     let accepted = [DependentKind::RowPolicy];
-    let found = one(judged(true, &accepted, |it| it.members[1].definitions.push(filtered.clone())));
+    let found = one(judged(true, &accepted, |it| it.replicas[1].definitions.push(filtered.clone())));
     assert_eq!(found.severity, Severity::Block);
     says(&found, &[SECOND, "system.processes", "exempt that user"]);
 }

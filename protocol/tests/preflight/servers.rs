@@ -1,4 +1,4 @@
-//! Preflight over facts of members: paths, replica sets, drop limit, refused reads, backlog.
+//! Preflight over facts of replicas: paths, replica sets, drop limit, refused reads, backlog.
 #![allow(clippy::panic)]
 
 use crate::support::build::{ALIEN, CANDIDATE, TARGET, admissible, fact, inventory, names};
@@ -10,7 +10,7 @@ use publication_protocol::admission::preflight::{Definition, FailedRead, Preflig
 use publication_protocol::observation::backlog::{Backlog, EntryState};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Severity;
 use publication_protocol::types::identity::RowExpectation;
@@ -22,7 +22,7 @@ type Change = fn(&mut PreflightAnswer);
 #[test]
 fn a_path_that_another_table_has_is_refused_naming_the_owner() {
     let finding = one(judged(true, &[], |a| {
-        a.members[1].same_path.push(table("an", "t_cand"));
+        a.replicas[1].same_path.push(table("an", "t_cand"));
     }));
     assert_eq!((finding.code, finding.severity), (ErrorCode::CandidateInvalid, Severity::Block));
     says(&finding, &["an.t_cand", SECOND, "{uuid}"]);
@@ -37,13 +37,13 @@ fn nothing_may_live_below_the_path_of_what_is_dropped() {
         ("an", CANDIDATE, ErrorCode::TargetInvalid, "the replication path of an.t__pub_1"),
         ("db", "other", ErrorCode::TargetInvalid, "the replication path of db.other"),
     ] {
-        let below = |a: &mut PreflightAnswer| a.members[1].below_target.push(table(database, name));
+        let below = |a: &mut PreflightAnswer| a.replicas[1].below_target.push(table(database, name));
         let finding = one(judged(true, &[], below));
         assert_eq!((finding.code, finding.severity, finding.rule), (code, Severity::Block, "G-3"));
         says(&finding, &[said, SECOND, "below that of t;"]);
         assert_eq!(judged(false, &[], below), [], "nothing is dropped");
     }
-    let asked = |answer: &MembersAnswer| {
+    let asked = |answer: &ReplicasAnswer| {
         let bound =
             admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), answer).expect("admitted");
         let asked = Subject::of(&bound).ask(&names());
@@ -52,7 +52,7 @@ fn nothing_may_live_below_the_path_of_what_is_dropped() {
     };
     let mut answer = admissible(2);
     assert_eq!(asked(&answer).as_deref(), Some("/clickhouse/tables/1"));
-    answer.members.iter_mut().for_each(|m| drop(m.tables.insert(TARGET.into(), TableFact::Absent)));
+    answer.replicas.iter_mut().for_each(|m| drop(m.tables.insert(TARGET.into(), TableFact::Absent)));
     assert_eq!(asked(&answer), None);
 }
 
@@ -60,32 +60,32 @@ fn nothing_may_live_below_the_path_of_what_is_dropped() {
 // proves: B-4, D-3
 #[test]
 fn entries_that_keep_no_token_are_refused_before_one_is_sent() {
-    let finding = one(judged(true, &[], |a| a.members[1].limits.entry_format = Some(1)));
+    let finding = one(judged(true, &[], |a| a.replicas[1].limits.entry_format = Some(1)));
     assert_eq!((finding.code, finding.severity), (ErrorCode::CapabilityMissing, Severity::Block));
     says(&finding, &["distributed_ddl_entry_format_version", SECOND]);
-    assert_eq!(judged(true, &[], |a| a.members[1].limits.entry_format = Some(2)), []);
+    assert_eq!(judged(true, &[], |a| a.replicas[1].limits.entry_format = Some(2)), []);
 }
 
 /// The probe of the cluster asked a user who might not see it.
 // proves: B-5, K19
 #[test]
 fn a_facade_in_another_database_is_found_at_admission_too() {
-    let facade = |database: &str, engine: &str| Definition {
+    let control_table = |database: &str, engine: &str| Definition {
         name: table(database, "publication_authority"),
         engine: engine.into(),
         create_query: "CREATE TABLE x".into(),
     };
     let found =
-        |definition: Definition| judged(true, &[], |a| a.members[1].definitions.push(definition.clone()));
-    assert_eq!(found(facade("publication", "KeeperMap")), [], "its own");
-    assert_eq!(found(facade("other", "View")), []);
-    let finding = one(found(facade("other", "KeeperMap")));
+        |definition: Definition| judged(true, &[], |a| a.replicas[1].definitions.push(definition.clone()));
+    assert_eq!(found(control_table("publication", "KeeperMap")), [], "its own");
+    assert_eq!(found(control_table("other", "View")), []);
+    let finding = one(found(control_table("other", "KeeperMap")));
     assert_eq!(
         (finding.code, finding.severity, finding.rule),
         (ErrorCode::CapabilityMissing, Severity::Block, "B-5")
     );
     says(&finding, &["database other", "controlDatabase publication", SECOND]);
-    assert_eq!(finding.remedy, Some(remedies::FACADE_KEPT));
+    assert_eq!(finding.remedy, Some(remedies::CONTROL_TABLE_KEPT));
 }
 
 // proves: K08, B-7
@@ -95,26 +95,26 @@ fn a_replica_outside_of_the_cluster_is_refused() {
         [(0, "target: t", ErrorCode::TargetInvalid), (1, "candidate: t__pub_1", ErrorCode::CandidateInvalid)]
     {
         let extra = one(judged(true, &[], |a| {
-            let set = &mut a.members[1].replicas[at];
+            let set = &mut a.replicas[1].replicas[at];
             set.total = 3;
             set.names.push("r9".into());
         }));
         assert_eq!((extra.code, extra.severity, extra.rule), (code, Severity::Block, "B-7"));
         says(&extra, &[field, "3 replicas", "cluster has 2", "not in the cluster: r9", SECOND]);
         assert_eq!(extra.remedy, Some(remedies::EXTRA_REPLICA), "a table is not removed because of it");
-        // As many as there are members, but not theirs.
-        let other = one(judged(true, &[], |a| a.members[1].replicas[at].names[0] = "r9".into()));
+        // As many as there are replicas, but not theirs.
+        let other = one(judged(true, &[], |a| a.replicas[1].replicas[at].names[0] = "r9".into()));
         assert_eq!(other.code, code);
-        let few = one(judged(true, &[], |a| a.members[1].replicas[at].total = 1));
+        let few = one(judged(true, &[], |a| a.replicas[1].replicas[at].total = 1));
         assert_eq!((few.code, few.severity), (code, Severity::Block));
         assert_eq!(few.remedy, Some(remedies::NOT_STARTED));
         let strange = one(judged(true, &[], |a| {
-            let set = &mut a.members[1].replicas[at];
+            let set = &mut a.replicas[1].replicas[at];
             (set.total, set.names) = (1, vec!["r9".into()]);
         }));
         assert_eq!(strange.remedy, Some(remedies::EXTRA_REPLICA), "a stranger's, and one is missing too");
         let silent = judged(true, &[], |a| {
-            a.members[1].replicas.remove(at);
+            a.replicas[1].replicas.remove(at);
         });
         assert_eq!(silent[0].severity, Severity::Wait, "{silent:?}");
     }
@@ -124,7 +124,7 @@ fn a_replica_outside_of_the_cluster_is_refused() {
 #[test]
 fn a_predecessor_above_the_drop_limit_blocks_before_anything_is_written() {
     let large: Change = |a| {
-        a.members[1].tables.iter_mut().for_each(|t| t.bytes = 50_001);
+        a.replicas[1].tables.iter_mut().for_each(|t| t.bytes = 50_001);
     };
     let finding = one(judged(true, &[], large));
     assert_eq!((finding.code, finding.severity), (ErrorCode::CapabilityMissing, Severity::Block));
@@ -133,11 +133,11 @@ fn a_predecessor_above_the_drop_limit_blocks_before_anything_is_written() {
     assert_eq!(judged(false, &[], large), vec![]);
     let unlimited = judged(true, &[], |a| {
         large(a);
-        a.members[1].limits.drop_bytes_max = 0;
+        a.replicas[1].limits.drop_bytes_max = 0;
     });
     assert_eq!(unlimited, vec![]);
-    assert_eq!(judged(true, &[], |a| a.members[1].tables[0].bytes = 50_000), vec![]);
-    assert_eq!(judged(true, &[], |a| a.members[1].tables[1].bytes = 50_001), vec![], "the candidate stays");
+    assert_eq!(judged(true, &[], |a| a.replicas[1].tables[0].bytes = 50_000), vec![]);
+    assert_eq!(judged(true, &[], |a| a.replicas[1].tables[1].bytes = 50_001), vec![], "the candidate stays");
 }
 
 // proves: K19, B-2
@@ -146,7 +146,7 @@ fn refused_reads_are_listed_by_member_and_others_wait() {
     const GRANTS: &[Right] = &[Right::ShowUsers, Right::ShowRoles];
     let failed = |failure, needs| FailedRead { endpoint: "h2:8443".into(), failure, needs };
     let denied = one(judged(true, &[], |a| {
-        a.members.pop();
+        a.replicas.pop();
         a.failures = vec![
             failed(ReadFailure::AccessDenied, GRANTS),
             failed(ReadFailure::AccessDenied, &[Right::ShowRowPolicies]),
@@ -155,21 +155,21 @@ fn refused_reads_are_listed_by_member_and_others_wait() {
     assert_eq!((denied.code, denied.severity), (ErrorCode::AccessDenied, Severity::Block));
     says(&denied, &["h2:8443", "GRANT SHOW ROW POLICIES, SHOW USERS, SHOW ROLES ON *.* TO <user>"]);
     let down = one(judged(true, &[], |a| {
-        a.members.pop();
+        a.replicas.pop();
         a.failures = vec![failed(ReadFailure::Unavailable, &[])];
     }));
     assert_eq!((down.code, down.severity), (ErrorCode::EndpointUnavailable, Severity::Wait));
-    // A member that is silent without a failure to show for it, or answers twice.
+    // A replica that is silent without a failure to show for it, or answers twice.
     let silent = one(judged(true, &[], |a| {
-        a.members.pop();
+        a.replicas.pop();
     }));
     assert_eq!(silent.severity, Severity::Wait);
     says(&silent, &[SECOND, "0 responses"]);
-    let twice = one(judged(true, &[], |a| a.members.extend(unobstructed(1, true).members)));
+    let twice = one(judged(true, &[], |a| a.replicas.extend(unobstructed(1, true).replicas)));
     says(&twice, &["replica 1", "2 responses"]);
 }
 
-/// In the order of the members, however the rows came; an entry is said once.
+/// In the order of the replicas, however the rows came; an entry is said once.
 // proves: K13
 #[test]
 fn a_backlog_is_said_and_is_no_finding() {
@@ -211,19 +211,19 @@ fn a_backlog_is_said_and_is_no_finding() {
 // proves: B-7, B-2
 #[test]
 fn what_members_show_is_judged_like_what_would_be_bound() {
-    let seen = |answer: &MembersAnswer| Subject::seen(&names(), false, answer).expect("one inventory");
+    let seen = |answer: &ReplicasAnswer| Subject::seen(&names(), false, answer).expect("one inventory");
     let mut answer = admissible(2);
     for _ in 0..2 {
         let bound =
             admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer).expect("admitted");
         assert_eq!(seen(&answer), Subject::of(&bound));
         // And where there is no target yet.
-        answer.members.iter_mut().for_each(|m| drop(m.tables.insert(TARGET.into(), TableFact::Absent)));
+        answer.replicas.iter_mut().for_each(|m| drop(m.tables.insert(TARGET.into(), TableFact::Absent)));
     }
-    // What is not the same on every member has no path to ask about.
+    // What is not the same on every replica has no path to ask about.
     assert_ne!(seen(&answer).ask(&names()).zookeeper_path, "");
-    answer.members[1].tables.insert(CANDIDATE.into(), fact(ALIEN, 2));
+    answer.replicas[1].tables.insert(CANDIDATE.into(), fact(ALIEN, 2));
     assert_eq!(seen(&answer).ask(&names()).zookeeper_path, "");
-    answer.members[1].tables.remove(CANDIDATE);
+    answer.replicas[1].tables.remove(CANDIDATE);
     assert_eq!(seen(&answer).ask(&names()).zookeeper_path, "");
 }

@@ -28,7 +28,7 @@ fn found(accepted: &[DependentKind], (engine, text): (&str, &str), (old, new): (
     let stored =
         |engine: &str, name, columns: &str| define(engine, name, &format!("({columns}) ENGINE = {engine}"));
     judged(true, accepted, |answer| {
-        answer.members[1].definitions = vec![
+        answer.replicas[1].definitions = vec![
             define(engine, "v", text),
             stored(
                 "ReplacingMergeTree",

@@ -4,18 +4,18 @@ use publication_protocol::observation::queue::QueueDoubt;
 use publication_protocol::strategy::exchange::classify::{
     Cause, Classification, CleanupBlock, QueueSummary, classify,
 };
-use publication_protocol::strategy::exchange::replica::{Found, MemberState, Mismatch};
+use publication_protocol::strategy::exchange::replica::{Found, Mismatch, ReplicaState};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::phase::Phase;
 
-fn states() -> Vec<MemberState> {
-    let unknown = |found| MemberState::Unknown(Mismatch { name: "t".into(), found });
+fn states() -> Vec<ReplicaState> {
+    let unknown = |found| ReplicaState::Unknown(Mismatch { name: "t".into(), found });
     vec![
-        MemberState::Pending,
-        MemberState::Committed,
-        MemberState::Retired("t__retired_1".into()),
-        MemberState::Cleaned,
-        MemberState::Unobserved,
+        ReplicaState::Pending,
+        ReplicaState::Committed,
+        ReplicaState::Retired("t__retired_1".into()),
+        ReplicaState::Cleaned,
+        ReplicaState::Unobserved,
         unknown(Found::Nothing),
         unknown(Found::Foreign),
     ]
@@ -42,7 +42,7 @@ fn queues() -> Vec<QueueSummary> {
     known.into_iter().chain(DOUBTS.map(QueueSummary::Unknown)).collect()
 }
 
-/// Members of one mix, counted.
+/// Replicas of one mix, counted.
 struct Mix {
     pending: usize,
     committed: usize,
@@ -53,15 +53,15 @@ struct Mix {
     all: usize,
 }
 
-fn mix(states: &[&MemberState]) -> Mix {
-    let count = |is: fn(&MemberState) -> bool| states.iter().filter(|s| is(s)).count();
+fn mix(states: &[&ReplicaState]) -> Mix {
+    let count = |is: fn(&ReplicaState) -> bool| states.iter().filter(|s| is(s)).count();
     Mix {
-        pending: count(|s| matches!(s, MemberState::Pending)),
-        committed: count(|s| matches!(s, MemberState::Committed)),
-        ahead: count(|s| matches!(s, MemberState::Retired(_) | MemberState::Cleaned)),
-        cleaned: count(|s| matches!(s, MemberState::Cleaned)),
-        unobserved: count(|s| matches!(s, MemberState::Unobserved)),
-        unknown: count(|s| matches!(s, MemberState::Unknown(_))),
+        pending: count(|s| matches!(s, ReplicaState::Pending)),
+        committed: count(|s| matches!(s, ReplicaState::Committed)),
+        ahead: count(|s| matches!(s, ReplicaState::Retired(_) | ReplicaState::Cleaned)),
+        cleaned: count(|s| matches!(s, ReplicaState::Cleaned)),
+        unobserved: count(|s| matches!(s, ReplicaState::Unobserved)),
+        unknown: count(|s| matches!(s, ReplicaState::Unknown(_))),
         all: states.len(),
     }
 }
@@ -113,7 +113,7 @@ fn oracle(phase: Phase, m: &Mix, queue: QueueSummary, drift: bool) -> &'static s
 }
 
 /// All multisets of `n` states.
-fn multisets(states: &[MemberState], n: usize) -> Vec<Vec<&MemberState>> {
+fn multisets(states: &[ReplicaState], n: usize) -> Vec<Vec<&ReplicaState>> {
     if n == 0 {
         return vec![vec![]];
     }
@@ -134,12 +134,12 @@ fn every_phase_mix_and_queue_gives_the_class_of_the_table() {
     let mut cells = 0;
     for phase in Phase::ALL {
         for n in [2, 3] {
-            for members in multisets(&states, n) {
+            for replicas in multisets(&states, n) {
                 for queue in queues() {
                     for drift in [false, true] {
-                        let class = classify(phase, &members, queue, drift);
-                        let expected = oracle(phase, &mix(&members), queue, drift);
-                        assert_eq!(class.as_str(), expected, "{phase} {members:?} {queue:?} drift {drift}");
+                        let class = classify(phase, &replicas, queue, drift);
+                        let expected = oracle(phase, &mix(&replicas), queue, drift);
+                        assert_eq!(class.as_str(), expected, "{phase} {replicas:?} {queue:?} drift {drift}");
                         cells += 1;
                     }
                 }
@@ -154,11 +154,11 @@ fn every_phase_mix_and_queue_gives_the_class_of_the_table() {
 fn order_of_members_does_not_matter_and_nobody_is_never_ready() {
     let states = states();
     for phase in Phase::ALL {
-        for mut members in multisets(&states, 3) {
+        for mut replicas in multisets(&states, 3) {
             for queue in queues() {
-                let class = classify(phase, &members, queue, false);
-                members.rotate_left(1);
-                assert_eq!(classify(phase, &members, queue, false), class);
+                let class = classify(phase, &replicas, queue, false);
+                replicas.rotate_left(1);
+                assert_eq!(classify(phase, &replicas, queue, false), class);
             }
         }
         let class = classify(phase, &[], QueueSummary::TerminalSuccess, false);
@@ -170,17 +170,17 @@ fn order_of_members_does_not_matter_and_nobody_is_never_ready() {
 // proves: F-2, F-3, O09
 #[test]
 fn only_four_classes_may_ever_lead_to_a_statement() {
-    // UNKNOWN never authorises: with any unknown or silent member, or any doubt, none of these can come up.
+    // UNKNOWN never authorises: with any unknown or silent replica, or any doubt, none of these can come up.
     let authorising = ["Ready", "Committed", "Cleanup"];
     let states = states();
     for phase in Phase::ALL {
-        for members in multisets(&states, 3) {
+        for replicas in multisets(&states, 3) {
             for queue in queues() {
-                let class = classify(phase, &members, queue, false);
-                let m = mix(&members);
+                let class = classify(phase, &replicas, queue, false);
+                let m = mix(&replicas);
                 let doubtful = m.unknown > 0 || m.unobserved > 0;
                 if doubtful || (phase.is_dispatched() && matches!(queue, QueueSummary::Unknown(_))) {
-                    assert!(!authorising.contains(&class.as_str()), "{phase} {members:?} {queue:?}");
+                    assert!(!authorising.contains(&class.as_str()), "{phase} {replicas:?} {queue:?}");
                 }
             }
         }
@@ -234,8 +234,8 @@ fn every_unknown_outcome_has_a_cause_and_only_what_may_pass_is_waited_for() {
 #[test]
 fn a_duplicate_execution_is_seen_as_a_contradiction() {
     // K31: h0 POST, h1 PRE, Finished/0 on both. And all back at PRE although the queue says success.
-    let (pending, committed) = (MemberState::Pending, MemberState::Committed);
-    let class = |members: &[&MemberState], queue| classify(Phase::InProgress, members, queue, false);
+    let (pending, committed) = (ReplicaState::Pending, ReplicaState::Committed);
+    let class = |replicas: &[&ReplicaState], queue| classify(Phase::InProgress, replicas, queue, false);
     let success = QueueSummary::TerminalSuccess;
     assert_eq!(class(&[&committed, &pending], success), Classification::PartialTerminal);
     let twice = Classification::OutcomeUnknown(Cause::PendingAfterSuccess);

@@ -25,7 +25,7 @@ fn whatever_the_servers_answer_the_one_statement_is_not_replaced_by_another() {
             for refusing in [&[0_usize, 1][..], &[1]] {
                 let world = World::new(2, existing);
                 for at in refusing {
-                    world.lock().members[*at].refuses.insert("publish", code);
+                    world.lock().replicas[*at].refuses.insert("publish", code);
                 }
                 let report = until_quiet(&world, &intent());
                 let all = refusing.len() == 2;

@@ -87,7 +87,7 @@ fn a_refusal_is_remembered_until_the_initiator_can_be_read_again() {
     let (world, mut process) = answering("publish", Own(202), false);
     world.lock().initiator_scan = Some(Err(ReadFailure::Unavailable));
     for up in [true, false, true] {
-        world.lock().members.iter_mut().for_each(|member| member.up = up);
+        world.lock().replicas.iter_mut().for_each(|replica| replica.up = up);
         assert_says(&process.pass_and_wait(&world, &intent()), "N-6", "error 202");
         assert_eq!(world.phase(), Some(Phase::Dispatching));
     }
@@ -143,13 +143,13 @@ fn a_refused_cleanup_statement_is_not_retried_while_the_new_table_is_unhealthy()
         let (world, mut process) = answering(action, Own(202), false);
         process.pass(&world, &intent());
         world.lock().send_errors.clear();
-        world.lock().members[1].readonly = true;
+        world.lock().replicas[1].readonly = true;
         for _ in 0..3 {
             world.advance(intent().deadlines.visibility_wait_ms() + 1);
             process.pass(&world, &intent());
         }
         assert_eq!(world.entries(action), 0);
-        world.lock().members[1].readonly = false;
+        world.lock().replicas[1].readonly = false;
         assert_recovers(&world, &mut process);
     }
 }
@@ -160,10 +160,10 @@ fn a_refused_drop_is_not_retried_while_suspended_or_while_a_replica_is_down() {
     let (world, mut process) = answering("drop", Own(202), false);
     process.pass(&world, &intent());
     process.pass(&world, &Intent { suspended: true, ..intent() });
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     process.pass(&world, &intent());
     assert_eq!(world.counts().sends, 3);
-    world.lock().members[1].up = true;
+    world.lock().replicas[1].up = true;
     assert_recovers(&world, &mut process);
 }
 

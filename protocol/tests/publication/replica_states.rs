@@ -1,4 +1,4 @@
-//! F: the state of one member, for both kinds of target, from identities alone.
+//! F: the state of one replica, for both kinds of target, from identities alone.
 #![allow(clippy::panic)]
 
 use crate::support::build::{
@@ -6,23 +6,23 @@ use crate::support::build::{
 };
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::record::Record;
 use publication_protocol::strategy::exchange::replica::{
-    Found, MemberState, Mismatch, member_state, observe,
+    Found, Mismatch, ReplicaState, observe, replica_state,
 };
 use publication_protocol::types::phase::Phase;
 use std::collections::BTreeMap;
 
 type Places<'a> = &'a [(&'a str, Option<u64>)];
 
-fn state(record: &Record, places: Places<'_>) -> MemberState {
-    member_state(record, &answer(2, 1, places).tables)
+fn state(record: &Record, places: Places<'_>) -> ReplicaState {
+    replica_state(record, &answer(2, 1, places).tables)
 }
 
 fn unknown(record: &Record, places: Places<'_>) -> Mismatch {
     match state(record, places) {
-        MemberState::Unknown(mismatch) => mismatch,
+        ReplicaState::Unknown(mismatch) => mismatch,
         other => panic!("{places:?}: {other:?}"),
     }
 }
@@ -36,10 +36,10 @@ fn existing_target_every_placement_of_three_generations() {
         for candidate in kinds {
             for retired in kinds {
                 let expected = match (target, candidate, retired) {
-                    (Some(OLD), Some(NEW), None) => Some(MemberState::Pending),
-                    (Some(NEW), Some(OLD), None) => Some(MemberState::Committed),
-                    (Some(NEW), None, Some(OLD)) => Some(MemberState::Retired(RETIRED.into())),
-                    (Some(NEW), None, None) => Some(MemberState::Cleaned),
+                    (Some(OLD), Some(NEW), None) => Some(ReplicaState::Pending),
+                    (Some(NEW), Some(OLD), None) => Some(ReplicaState::Committed),
+                    (Some(NEW), None, Some(OLD)) => Some(ReplicaState::Retired(RETIRED.into())),
+                    (Some(NEW), None, None) => Some(ReplicaState::Cleaned),
                     _ => None,
                 };
                 let places = [(TARGET, target), (CANDIDATE, candidate), (RETIRED, retired)];
@@ -48,7 +48,7 @@ fn existing_target_every_placement_of_three_generations() {
                 assert_eq!(found.is_published(), published, "{places:?}");
                 match expected {
                     Some(expected) => assert_eq!(found, expected, "{places:?}"),
-                    None => assert!(matches!(found, MemberState::Unknown(_)), "{places:?}: {found:?}"),
+                    None => assert!(matches!(found, ReplicaState::Unknown(_)), "{places:?}: {found:?}"),
                 }
             }
         }
@@ -64,9 +64,9 @@ fn absent_target_every_placement() {
         for candidate in kinds {
             let found = state(&record, &[(TARGET, target), (CANDIDATE, candidate)]);
             match (target, candidate) {
-                (None, Some(NEW)) => assert_eq!(found, MemberState::Pending),
-                (Some(NEW), None) => assert_eq!(found, MemberState::Committed),
-                _ => assert!(matches!(found, MemberState::Unknown(_)), "{target:?} {candidate:?}"),
+                (None, Some(NEW)) => assert_eq!(found, ReplicaState::Pending),
+                (Some(NEW), None) => assert_eq!(found, ReplicaState::Committed),
+                _ => assert!(matches!(found, ReplicaState::Unknown(_)), "{target:?} {candidate:?}"),
             }
         }
     }
@@ -97,10 +97,10 @@ fn a_table_that_is_printed_differently_is_text_drift_and_not_the_generation() {
     let shown = TableFact::Generation { identity: drifted, replica_name: "r1".into(), path_macros: vec![] };
     tables.insert(CANDIDATE.into(), shown);
     let expected = Mismatch { name: CANDIDATE.into(), found: Found::TextDrift };
-    assert_eq!(member_state(&record, &tables), MemberState::Unknown(expected));
+    assert_eq!(replica_state(&record, &tables), ReplicaState::Unknown(expected));
     tables.insert(CANDIDATE.into(), TableFact::Other(NotAGeneration::Engine("View".into())));
     let expected = Mismatch { name: CANDIDATE.into(), found: Found::NoGeneration };
-    assert_eq!(member_state(&record, &tables), MemberState::Unknown(expected));
+    assert_eq!(replica_state(&record, &tables), ReplicaState::Unknown(expected));
 }
 
 // proves: B-2, F
@@ -110,8 +110,8 @@ fn a_name_that_was_not_answered_is_not_an_absent_table() {
     let mut tables: BTreeMap<String, TableFact> = BTreeMap::new();
     tables.insert(TARGET.into(), fact(NEW, 1));
     tables.insert(CANDIDATE.into(), TableFact::Absent);
-    // With the retired name taken for absent this member would count as CLEANED.
-    assert_eq!(member_state(&record, &tables), MemberState::Unobserved);
+    // With the retired name taken for absent this replica would count as CLEANED.
+    assert_eq!(replica_state(&record, &tables), ReplicaState::Unobserved);
 }
 
 // proves: F, G-3
@@ -126,7 +126,7 @@ fn two_tables_under_retired_names_are_unknown() {
     );
     let second = "t__retired_0000000000000002";
     let places = |a, b| [(TARGET, Some(NEW)), (CANDIDATE, None), (RETIRED, a), (second, b)];
-    assert_eq!(state(&record, &places(None, Some(OLD))), MemberState::Retired(second.into()));
+    assert_eq!(state(&record, &places(None, Some(OLD))), ReplicaState::Retired(second.into()));
     unknown(&record, &places(Some(OLD), Some(OLD)));
     unknown(&record, &places(Some(OLD), Some(NEW)));
 }
@@ -136,18 +136,18 @@ fn two_tables_under_retired_names_are_unknown() {
 fn answers_are_attributed_by_identity_and_the_silent_are_unobserved() {
     let record = record_in(Phase::Dispatching, 2);
     let post = [(TARGET, Some(NEW)), (CANDIDATE, Some(OLD))];
-    let mut members = MembersAnswer {
-        members: vec![answer(2, 2, &post)],
+    let mut replicas = ReplicasAnswer {
+        replicas: vec![answer(2, 2, &post)],
         failures: vec![("h1:9000".into(), ReadFailure::Unavailable)],
     };
-    let (states, drift) = observe(&record, &members);
-    assert_eq!(states[&server(1)], MemberState::Unobserved);
-    assert_eq!(states[&server(2)], MemberState::Committed);
+    let (states, drift) = observe(&record, &replicas);
+    assert_eq!(states[&server(1)], ReplicaState::Unobserved);
+    assert_eq!(states[&server(2)], ReplicaState::Committed);
     assert_eq!(drift, None);
     // The same server behind two endpoints (K09), a stranger, a changed view, nobody local (K07): drift.
-    members.members.push(answer(2, 2, &post));
-    assert!(observe(&record, &members).1.is_some_and(|d| d.0.contains("responded twice")));
-    let one = |answer| observe(&record, &MembersAnswer { members: vec![answer], failures: vec![] }).1;
+    replicas.replicas.push(answer(2, 2, &post));
+    assert!(observe(&record, &replicas).1.is_some_and(|d| d.0.contains("responded twice")));
+    let one = |answer| observe(&record, &ReplicasAnswer { replicas: vec![answer], failures: vec![] }).1;
     assert!(one(answer(3, 3, &post)).is_some_and(|d| d.0.contains("is not one of the replicas")));
     let mut changed = answer(2, 1, &post);
     changed.view[1].host = "elsewhere".into();

@@ -4,14 +4,14 @@ use crate::support::build::{CANDIDATE, NEW, TARGET, intent};
 use crate::support::run::{one, until_quiet};
 use crate::support::world::{Counts, World};
 use publication_protocol::driver::{End, Requeue};
-use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::strategy::exchange::replica::ReplicaState;
 use publication_protocol::types::phase::Phase;
 
 // proves: G-3, G-5, D-6, C-3
 #[test]
 fn an_existing_target_costs_five_mutations_three_statements_four_scans() {
-    for members in [2, 3, 5] {
-        let world = World::new(members, true);
+    for replicas in [2, 3, 5] {
+        let world = World::new(replicas, true);
         let report = one(&world, &intent(), Default::default()).expect("no crash");
         assert_eq!((report.end, report.requeue), (End::Succeeded, Requeue::Never), "{report:?}");
         let expected = Counts {
@@ -25,7 +25,7 @@ fn an_existing_target_costs_five_mutations_three_statements_four_scans() {
             owner_reads: 0,
             // Admission, D-1, and one per statement.
             member_reads: 5,
-            // Once, before the slot is taken.
+            // Once, before the record is taken.
             preflights: 1,
             // Begin, D-1, and one at the end of each statement's observation, which begins with the read-back.
             slot_reads: 5,
@@ -33,9 +33,9 @@ fn an_existing_target_costs_five_mutations_three_statements_four_scans() {
         assert_eq!(world.counts(), expected);
         let phases = ["PREPARED", "DISPATCHING", "RETIRE_DISPATCHING", "DROP_DISPATCHING", "COMPLETED"];
         assert_eq!(world.phases(), phases);
-        assert_eq!(world.at(TARGET), vec![Some(NEW); members as usize]);
-        for member in &world.lock().members {
-            assert_eq!(member.tables.len(), 1, "only the target is left: {:?}", member.tables);
+        assert_eq!(world.at(TARGET), vec![Some(NEW); replicas as usize]);
+        for replica in &world.lock().replicas {
+            assert_eq!(replica.tables.len(), 1, "only the target is left: {:?}", replica.tables);
         }
         world.judge();
     }
@@ -67,7 +67,7 @@ fn a_completed_operation_does_nothing_when_asked_again() {
     assert_eq!(world.phase(), Some(Phase::Completed));
 }
 
-/// Another object of the same invocation: it performs nothing, and says how every member is.
+/// Another object of the same invocation: it performs nothing, and says how every replica is.
 // proves: H-2
 #[test]
 fn asked_again_by_another_object_every_member_is_shown() {
@@ -77,8 +77,8 @@ fn asked_again_by_another_object_every_member_is_shown() {
     let mut again = intent();
     again.owner.uid = "another".into();
     let report = one(&world, &again, Default::default()).expect("no crash");
-    let states: Vec<&str> = report.states.values().map(MemberState::as_str).collect();
+    let states: Vec<&str> = report.states.values().map(ReplicaState::as_str).collect();
     assert_eq!((report.end, states), (End::Succeeded, vec!["Cleaned", "Cleaned"]));
     assert_eq!((world.counts().mutations, world.counts().sends), (before.mutations, before.sends));
-    assert_eq!(report.slot.map(|slot| slot.record.payload.owner.uid), Some("uid-1".into()));
+    assert_eq!(report.stored.map(|stored| stored.record.payload.owner.uid), Some("uid-1".into()));
 }

@@ -47,7 +47,7 @@ fn what_is_in_flight_is_committed_while_suspended_and_cleaned_up_afterwards() {
     world.lock().execution = Execution::Manual;
     let sent = one(&world, &intent(), Memory::default()).expect("no crash");
     world.lock().execute(0, 1);
-    // Suspended with one member done: still waited for.
+    // Suspended with one replica done: still waited for.
     let report = passes(&world, &suspended(), sent.memory);
     assert_eq!((report.end, report.class), (End::Waiting, Some(Classification::PartialInProgress)));
     assert_eq!(world.at(TARGET), [Some(NEW), Some(OLD)]);

@@ -73,9 +73,9 @@ fn one_operation_two_workers_in_random_order() {
             state ^= state << 13;
             state ^= state >> 7;
             state ^= state << 17;
-            let slot = &mut passes[(state & 1) as usize];
-            if slot.as_mut().is_some_and(|pass| poll(pass).is_some()) {
-                *slot = None;
+            let stored = &mut passes[(state & 1) as usize];
+            if stored.as_mut().is_some_and(|pass| poll(pass).is_some()) {
+                *stored = None;
             }
         }
         settle(&world, &intent, &format!("seed {seed}"));

@@ -95,15 +95,15 @@ impl Clients {
             return;
         }
         self.ids += 1;
-        self.addressed.insert(self.ids, (at, world.members[at].tables[TARGET]));
-        if self.passes_no_view(self.ids) && world.members[at].tables[TARGET] != OLD {
+        self.addressed.insert(self.ids, (at, world.replicas[at].tables[TARGET]));
+        if self.passes_no_view(self.ids) && world.replicas[at].tables[TARGET] != OLD {
             return;
         }
         if into == FEEDER && tables.replica(SOURCE, at).has(Mark::Pause) {
             self.was_refused = true;
             return;
         }
-        let (id, target) = (self.ids, Write::Table(world.members[at].tables[TARGET]));
+        let (id, target) = (self.ids, Write::Table(world.replicas[at].tables[TARGET]));
         let mut writes = Vec::from_iter(self.task.is_backfill().then_some(Write::Table(SOURCE)));
         writes.extend(
             self.destination(id).map(|it| if it == shard_of_server(at) { target } else { Write::Queue }),
@@ -168,7 +168,7 @@ impl Clients {
         while let Some(index) = self.queued.iter().position(|it| it.at == at && it.due_ms <= by_ms) {
             let Queued { id, shard, .. } = self.queued[index];
             let to = running_replica(world, shard, id).ok_or(ALL_CONNECTION_TRIES_FAILED)?;
-            let number = world.members[to].tables[TARGET];
+            let number = world.replicas[to].tables[TARGET];
             if tables.replica(number, to).has(Mark::Pause) {
                 return Err(TOO_MANY_PARTS);
             }
@@ -191,7 +191,7 @@ impl Clients {
 
 /// The server that another one reaches in this shard. `pick` chooses among several.
 pub fn running_replica(world: &Inner, shard: usize, pick: u64) -> Option<usize> {
-    let is_fit = |at: &usize| shard_of_server(*at) == shard && world.members[*at].up;
-    let all = Vec::from_iter((0..world.members.len()).filter(is_fit));
+    let is_fit = |at: &usize| shard_of_server(*at) == shard && world.replicas[*at].up;
+    let all = Vec::from_iter((0..world.replicas.len()).filter(is_fit));
     Some(all[(pick as usize).checked_rem(all.len())?])
 }

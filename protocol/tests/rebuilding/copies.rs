@@ -7,8 +7,8 @@ use crate::support::build::{OLD, server};
 use crate::support::world::Inner;
 use publication_protocol::admission::preflight::PreflightAnswer;
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::observation::rebuild::Table;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::rebuild::comparison::division::Keys;
 use publication_protocol::rebuild::variants::replicate::shared::Overlap;
 use publication_protocol::types::server_error::ALL_CONNECTION_TRIES_FAILED;
@@ -30,8 +30,8 @@ pub fn adapt_table(task: Task, number: u64, at: usize, table: &mut Table) {
 }
 
 /// A copy has no row in `system.replicas`.
-pub fn adapt_members(task: Task, mut answer: MembersAnswer) -> MembersAnswer {
-    for fact in answer.members.iter_mut().flat_map(|member| member.tables.values_mut()) {
+pub fn adapt_members(task: Task, mut answer: ReplicasAnswer) -> ReplicasAnswer {
+    for fact in answer.replicas.iter_mut().flat_map(|replica| replica.tables.values_mut()) {
         if let TableFact::Generation { identity, replica_name, path_macros } = fact
             && task.is_union()
             && identity.uuid.as_str().ends_with(&format!("-{OLD:012}"))
@@ -47,9 +47,9 @@ pub fn adapt_members(task: Task, mut answer: MembersAnswer) -> MembersAnswer {
 
 /// Keeper lists no replicas of a copy.
 pub fn adapt_preflight(task: Task, world: &Inner, mut answer: PreflightAnswer) -> PreflightAnswer {
-    for facts in &mut answer.members {
-        let member = world.members.iter().find(|it| server(it.number) == facts.server_uuid).unwrap();
-        facts.replicas.retain(|set| member.tables.get(&set.table).is_none_or(|it| !task.is_plain(*it)));
+    for facts in &mut answer.replicas {
+        let replica = world.replicas.iter().find(|it| server(it.number) == facts.server_uuid).unwrap();
+        facts.replicas.retain(|set| replica.tables.get(&set.table).is_none_or(|it| !task.is_plain(*it)));
     }
     answer
 }
@@ -58,8 +58,8 @@ pub fn adapt_preflight(task: Task, world: &Inner, mut answer: PreflightAnswer) -
 fn copies(queries: &Answering<'_>) -> Result<Vec<BTreeSet<u64>>, u32> {
     let Answering { world, tables, method, .. } = queries;
     let mut copies = Vec::new();
-    for (at, member) in world.members.iter().enumerate() {
-        if !member.up {
+    for (at, replica) in world.replicas.iter().enumerate() {
+        if !replica.up {
             return Err(ALL_CONNECTION_TRIES_FAILED);
         }
         let number = number_of(world, at, &method.mapping.old.name)?;

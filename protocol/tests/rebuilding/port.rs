@@ -10,7 +10,7 @@ use crate::support::facts::table;
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::{Worker, give_way};
 use crate::support::world::{Fault, Inner};
-use publication_protocol::admission::activity::{ActivityAnswer, MemberActivity, RunningQuery};
+use publication_protocol::admission::activity::{ActivityAnswer, ReplicaActivity, RunningQuery};
 use publication_protocol::admission::distribution::{Layout, LayoutAnswer, LayoutAsk};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::Now;
@@ -22,10 +22,10 @@ use publication_protocol::driver::rebuild::port::{
     Statement, Statements, Tables, Workloads, Writes,
 };
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::observation::mutation::Mutation;
 use publication_protocol::observation::parts::{Part, PartFacts, Parts};
 use publication_protocol::observation::rebuild::{Both, Server, SnapshotRequest, Table, TableSnapshot};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::observation::unread::read_failure;
 use publication_protocol::rebuild::candidate::redesign::clue::Clue;
 use publication_protocol::rebuild::comparison::identity::Scan;
@@ -73,7 +73,7 @@ impl Ports {
     ) -> Option<T> {
         give_way().await;
         let at = (0..self.task.servers()).find(|at| uuid(*at) == *server).unwrap();
-        self.with(|world, servers| world.members[at].up.then(|| effect(world, servers, at)))
+        self.with(|world, servers| world.replicas[at].up.then(|| effect(world, servers, at)))
     }
 
     /// The servers answer at different times.
@@ -192,8 +192,8 @@ impl Environment for Ports {
 }
 
 impl FakeCatalog for Ports {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        adapt_members(self.task, self.worker.members(ask).await)
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        adapt_members(self.task, self.worker.replicas(ask).await)
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
@@ -203,7 +203,7 @@ impl FakeCatalog for Ports {
 
     async fn activity(&self) -> ActivityAnswer {
         let read = |_: &Inner, servers: &Servers, at: usize| {
-            let mut its = MemberActivity::idle(uuid(at));
+            let mut its = ReplicaActivity::idle(uuid(at));
             for insert in servers.clients.inserts.iter().filter(|insert| insert.at == at) {
                 let head = format!("INSERT INTO db.{} VALUES", insert.into);
                 its.queries.push(RunningQuery { id: insert.id.to_string(), head, ..RunningQuery::default() });
@@ -215,16 +215,16 @@ impl FakeCatalog for Ports {
             );
             its
         };
-        let (members, failures) = self.on_each(read).await;
-        ActivityAnswer { members, failures }
+        let (replicas, failures) = self.on_each(read).await;
+        ActivityAnswer { replicas, failures }
     }
 
     async fn layouts(&self, _: &LayoutAsk) -> LayoutAnswer {
         let (mut answer, mut layout, own) = (LayoutAnswer::default(), Layout::default(), distributed());
         layout.tables.insert(own.name.table, (own.uuid, own.create_query));
         layout.weights = [(1, 1), (2, 1)].into();
-        let (members, failures) = self.on_each(|_, _, at| (uuid(at), layout.clone())).await;
-        (answer.members, answer.failures) = (members.into_iter().collect(), failures);
+        let (replicas, failures) = self.on_each(|_, _, at| (uuid(at), layout.clone())).await;
+        (answer.replicas, answer.failures) = (replicas.into_iter().collect(), failures);
         answer
     }
 
@@ -236,7 +236,7 @@ impl FakeCatalog for Ports {
                 name.starts_with(TARGET) || is_source(name) || ask.others.iter().any(|it| it.table == *name)
             };
             let stored =
-                world.members[at].tables.iter().filter(|(name, _)| is_asked(name)).map(|(name, &number)| {
+                world.replicas[at].tables.iter().filter(|(name, _)| is_asked(name)).map(|(name, &number)| {
                     let with_parts = ask.parts_of.contains(name) || is_source(name);
                     let replica = servers.tables.replica(number, at);
                     let mut table = shown((name, number), shard_of_server(at), ttl, replica, with_parts);
@@ -267,11 +267,11 @@ impl FakeCatalog for Ports {
         let mut outcomes = Vec::new();
         for ask in asks {
             let sync = |world: &mut Inner, servers: &mut Servers, at: usize| {
-                let number = world.members[at].tables.get(&ask.table.table);
+                let number = world.replicas[at].tables.get(&ask.table.table);
                 number.map_or(LocalOutcome::Failed(60), |number| {
                     // An operator that has hung during the swap finds the plain copy under the candidate's name.
                     if self.task.is_plain(*number) {
-                        let is_swapped = world.members[at].tables[TARGET] != *number;
+                        let is_swapped = world.replicas[at].tables[TARGET] != *number;
                         assert!(is_swapped, "a plain table has no replica to sync");
                         return LocalOutcome::Failed(36);
                     }

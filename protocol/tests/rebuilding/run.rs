@@ -113,7 +113,7 @@ impl Run {
             world.others = [key(), turn_key()].map(|key| (key, Vec::new())).into();
             world.shards = task.shards();
             world.execution = Execution::Manual;
-            world.members.iter_mut().for_each(|member| _ = member.tables.insert(FEEDER.into(), SOURCE));
+            world.replicas.iter_mut().for_each(|server| _ = server.tables.insert(FEEDER.into(), SOURCE));
         });
         run.with_faults(0);
         (0..1_000).for_each(|_| run.servers_work());
@@ -162,11 +162,11 @@ impl Run {
             let now_ms = world.now.boot_ms;
             for (_, to, order) in Vec::from_iter(servers.late.extract_if(.., |late| late.0 <= now_ms)) {
                 servers.reached.insert("late statement");
-                world.members[to].up.then(|| servers.execute(world, to, &order));
+                world.replicas[to].up.then(|| servers.execute(world, to, &order));
             }
             let Servers { tables, clients, workloads, .. } = servers;
             match rng.random_range(0..100) {
-                _ if !world.members[at].up => {}
+                _ if !world.replicas[at].up => {}
                 0 if workloads[at].admit() => clients.begin(world, tables, at, into),
                 1..20 if !clients.inserts.is_empty() => {
                     let ms = if rng.random_ratio(1, 20) { rng.random_range(0..3_000) } else { 0 };
@@ -203,7 +203,7 @@ impl Run {
             4..6 => self.operators[0].publisher_hangs_until_ms = until_ms,
             6..10 => self.ddl_stuck_ms[at] = until_ms,
             10 => self.ports.with(|world, servers| {
-                world.members[at].up = false;
+                world.replicas[at].up = false;
                 servers.crash(at);
             }),
             11..13 => self.delete(at),
@@ -212,7 +212,7 @@ impl Run {
                     [Wish::Run, Wish::Suspend, Wish::Lift, Wish::Cancel][self.rng.random_range(0..4)],
                 );
             }
-            _ if self.rng.random_ratio(1, 500) => self.ports.with(|world, _| world.members[at].up = true),
+            _ if self.rng.random_ratio(1, 500) => self.ports.with(|world, _| world.replicas[at].up = true),
             _ => {}
         }
     }
@@ -225,7 +225,7 @@ impl Run {
             self.is_in(&[Stage::Sealed, Stage::Lifting]) || (is_drop && self.is_in(&[Stage::Paused]));
         let (rng, task) = (&mut self.rng, self.ports.task);
         let ids = self.ports.with(|world, servers| {
-            let is_old = world.members[at].up && world.members[at].tables[TARGET] == OLD;
+            let is_old = world.replicas[at].up && world.replicas[at].tables[TARGET] == OLD;
             let table = servers.tables.on(task.copied(), at);
             let id = table.committed.ids(None).into_iter().rfind(|_| is_old && rng.random_ratio(1, 8))?;
             if is_drop {
@@ -275,7 +275,7 @@ impl Run {
         // Chunks of three rows can be slower than the clients.
         self.objects.max_chunk_rows = None;
         self.objects.change(Wish::Run);
-        self.ports.with(|world, _| world.members.iter_mut().for_each(|member| member.up = true));
+        self.ports.with(|world, _| world.replicas.iter_mut().for_each(|replica| replica.up = true));
         let is_over = (0..CALM_STEPS).find_map(|_| self.step().map(|over| over.then_some(())).transpose());
         is_over.ok_or_else(|| format!("it never ends: {:?} {:?}", self.objects, self.stored()))??;
         // What is still on its way must do no harm.
@@ -311,7 +311,7 @@ impl Run {
                 sent.map_err(|code| format!("{ending}, and a queued insert gets error {code}"))?;
             }
             for at in 0..task.servers() {
-                if world.members[at].tables[TARGET] != table {
+                if world.replicas[at].tables[TARGET] != table {
                     return Err(format!("{ending}, and server {at} serves the other table"));
                 }
                 while servers.tables.replica_mut(table, at).work() {}

@@ -175,7 +175,7 @@ impl Servers {
 }
 
 pub fn number_of(world: &Inner, at: usize, name: &TableName) -> Result<u64, u32> {
-    world.members[at].tables.get(&name.table).copied().ok_or(UNKNOWN_TABLE)
+    world.replicas[at].tables.get(&name.table).copied().ok_or(UNKNOWN_TABLE)
 }
 
 /// A backfill puts the number of the view before the id of each partition.

@@ -1,4 +1,4 @@
-//! H-2: what a receipt tells of its last look, and beside a slot that has moved on.
+//! H-2: what a receipt tells of its last look, and beside a record that has moved on.
 #![allow(clippy::panic)]
 
 use crate::support::build::{ALIEN, NEW, RETIRED, TARGET, account, answer, intent, record_in, server};
@@ -6,25 +6,25 @@ use crate::support::run::one;
 use crate::support::world::{Execution, World};
 use publication_protocol::driver::Memory;
 use publication_protocol::observation::generation::GenerationIdentity;
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::receipt::{self, Document, Scene, compare, verify};
-use publication_protocol::record::{Payload, Record, Slot, VerdictNote};
-use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::record::{Payload, Record, StoredRecord, VerdictNote};
+use publication_protocol::strategy::exchange::replica::ReplicaState;
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::phase::Phase;
 
-fn slot(record: Record, version: u64) -> Slot {
-    Slot { record, version }
+fn stored(record: Record, version: u64) -> StoredRecord {
+    StoredRecord { record, version }
 }
 
 fn receipt_of(record: Record, version: u64) -> Document {
-    receipt::of(Scene::of_slot(&slot(record, version), "platform/analytics".into(), "0.1.0", 9), None)
+    receipt::of(Scene::of_stored(&stored(record, version), "platform/analytics".into(), "0.1.0", 9), None)
 }
 
 /// Names of what contradicts the receipt, and of what only came later.
-fn found(document: &Document, slot: &Slot) -> [String; 2] {
-    let members = [1, 2].map(|at| answer(2, at, &[(TARGET, Some(NEW))])).to_vec();
-    let live = compare(document, Some(slot), &MembersAnswer { members, failures: vec![] });
+fn found(document: &Document, stored: &StoredRecord) -> [String; 2] {
+    let replicas = [1, 2].map(|at| answer(2, at, &[(TARGET, Some(NEW))])).to_vec();
+    let live = compare(document, Some(stored), &ReplicasAnswer { replicas, failures: vec![] });
     [live.contradicted, live.drifted].map(|flaws| flaws.iter().map(|f| f.name).collect::<Vec<_>>().join(" "))
 }
 
@@ -33,10 +33,10 @@ fn found(document: &Document, slot: &Slot) -> [String; 2] {
 fn a_record_that_moved_on_is_told_from_an_older_one() {
     let completed = record_in(Phase::Completed, 2);
     let document = receipt_of(completed.clone(), 7);
-    assert_eq!(found(&document, &slot(completed.clone(), 7)), ["", ""]);
-    assert_eq!(found(&document, &slot(completed.clone(), 8)), ["", "RecordMovedOn"]);
-    assert_eq!(found(&document, &slot(completed, 0)), ["", "RecordRestored"]);
-    assert_eq!(found(&document, &slot(record_in(Phase::InProgress, 2), 6)), ["RecordDiffers", ""]);
+    assert_eq!(found(&document, &stored(completed.clone(), 7)), ["", ""]);
+    assert_eq!(found(&document, &stored(completed.clone(), 8)), ["", "RecordMovedOn"]);
+    assert_eq!(found(&document, &stored(completed, 0)), ["", "RecordRestored"]);
+    assert_eq!(found(&document, &stored(record_in(Phase::InProgress, 2), 6)), ["RecordDiffers", ""]);
 }
 
 // proves: H-2, C-8
@@ -55,7 +55,7 @@ fn only_a_later_publication_supersedes() {
                 ended.recent_with_self(*version).pop().expect("itself")
             })
             .collect();
-        slot(record, 30)
+        stored(record, 30)
     };
     let completed = receipt_of(record_in(Phase::Completed, 2), 7);
     let own = (Phase::Completed, "", 7);
@@ -78,7 +78,7 @@ fn the_last_look_tells_class_cause_and_evidence() {
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
     let first = one(&world, &intent(), Memory::default()).expect("no crash");
-    world.lock().members[1].tables.insert(TARGET.into(), ALIEN);
+    world.lock().replicas[1].tables.insert(TARGET.into(), ALIEN);
     let report = one(&world, &intent(), first.memory).expect("no crash");
     let scene =
         Scene::of_report(&report, "platform/analytics".into(), "0.1.0", 9).expect("it holds the slot");
@@ -103,13 +103,13 @@ fn a_completed_operation_was_proved_by_its_last_step_and_members_that_joined_by_
         evidence: Digest::of_bytes(b"evidence"),
         at_ms: 4,
     });
-    let held = slot(record, 7);
-    let states = [1, 2].map(|at| (server(at), MemberState::Cleaned)).into();
+    let held = stored(record, 7);
+    let states = [1, 2].map(|at| (server(at), ReplicaState::Cleaned)).into();
     let seen = |looked_at: Option<u64>| {
-        let scene = Scene::of_slot(&held, "platform/analytics".into(), "0.1.0", 9);
+        let scene = Scene::of_stored(&held, "platform/analytics".into(), "0.1.0", 9);
         receipt::of(Scene { looked_at, states: &states, ..scene }, None).observed
     };
-    assert_eq!(seen(Some(7)).map(|observed| observed.members.len()), Some(2));
+    assert_eq!(seen(Some(7)).map(|observed| observed.replicas.len()), Some(2));
     assert_eq!(seen(None), None);
 }
 
@@ -117,9 +117,9 @@ fn a_completed_operation_was_proved_by_its_last_step_and_members_that_joined_by_
 #[test]
 fn the_member_that_drifted_is_named() {
     let completed = record_in(Phase::Completed, 2);
-    let members = vec![answer(2, 1, &[(TARGET, Some(NEW))]), answer(2, 2, &[(TARGET, Some(ALIEN))])];
-    let answer = MembersAnswer { members, failures: vec![] };
-    let live = compare(&receipt_of(completed.clone(), 7), Some(&slot(completed, 7)), &answer);
+    let replicas = vec![answer(2, 1, &[(TARGET, Some(NEW))]), answer(2, 2, &[(TARGET, Some(ALIEN))])];
+    let answer = ReplicasAnswer { replicas, failures: vec![] };
+    let live = compare(&receipt_of(completed.clone(), 7), Some(&stored(completed, 7)), &answer);
     let [flaw] = live.drifted.as_slice() else { panic!("{live:?}") };
     assert!(flaw.to_string().contains("IdentityDrift"), "{flaw}");
     assert!(flaw.message.starts_with("h2:9000 (replica 2) has the table"), "{flaw}");
@@ -139,10 +139,10 @@ fn what_admission_would_not_bind_is_no_receipt() {
         flaws(&receipt_of(record, 7))
     };
     assert_eq!(with(|_| {}), "");
-    assert_eq!(with(|p| p.inventory.members.truncate(1)), "");
-    assert_eq!(with(|p| p.inventory.members.clear()), "InventoryMismatch");
-    assert_eq!(with(|p| p.inventory.members[2].replica = 1), "InventoryMismatch");
-    assert_eq!(with(|p| p.inventory.members[2].server_uuid = server(1)), "InventoryMismatch");
+    assert_eq!(with(|p| p.inventory.replicas.truncate(1)), "");
+    assert_eq!(with(|p| p.inventory.replicas.clear()), "InventoryMismatch");
+    assert_eq!(with(|p| p.inventory.replicas[2].number = 1), "InventoryMismatch");
+    assert_eq!(with(|p| p.inventory.replicas[2].server_uuid = server(1)), "InventoryMismatch");
     let same = |change: fn(&mut GenerationIdentity, &GenerationIdentity)| {
         let mut record = record_in(Phase::Prepared, 2);
         change(record.payload.predecessor.as_mut().expect("a target"), &record.payload.desired);
@@ -155,36 +155,36 @@ fn what_admission_would_not_bind_is_no_receipt() {
 // proves: F, G-3
 #[test]
 fn a_member_that_was_not_seen_is_told_and_a_retired_name_is_one_of_the_operation() {
-    let seen = |phase, state: MemberState| {
-        let held = slot(account(record_in(phase, 2)), 7);
+    let seen = |phase, state: ReplicaState| {
+        let held = stored(account(record_in(phase, 2)), 7);
         let states = [(server(1), state.clone()), (server(2), state)].into();
-        let scene = Scene::of_slot(&held, "platform/analytics".into(), "0.1.0", 9);
+        let scene = Scene::of_stored(&held, "platform/analytics".into(), "0.1.0", 9);
         flaws(&receipt::of(Scene { looked_at: Some(7), states: &states, ..scene }, None))
     };
-    assert_eq!(seen(Phase::InProgress, MemberState::Unobserved), "");
-    assert_eq!(seen(Phase::DropPending, MemberState::Retired(RETIRED.into())), "");
-    let another = MemberState::Retired("t__retired_0000000000000009".into());
+    assert_eq!(seen(Phase::InProgress, ReplicaState::Unobserved), "");
+    assert_eq!(seen(Phase::DropPending, ReplicaState::Retired(RETIRED.into())), "");
+    let another = ReplicaState::Retired("t__retired_0000000000000009".into());
     assert_eq!(seen(Phase::DropPending, another), "IdentityContradicted IdentityContradicted");
 }
 
 // proves: F-2
 #[test]
 fn a_later_receipt_knows_more_of_the_same_version_and_each_version_once() {
-    let held = |version| slot(record_in(Phase::Dispatching, 2), version);
-    let looked = |slot: &Slot, state: MemberState, earlier: Option<&Document>| {
+    let held = |version| stored(record_in(Phase::Dispatching, 2), version);
+    let looked = |stored: &StoredRecord, state: ReplicaState, earlier: Option<&Document>| {
         let states = [(server(1), state.clone()), (server(2), state)].into();
-        let scene = Scene::of_slot(slot, "platform/analytics".into(), "0.1.0", 9);
-        receipt::of(Scene { looked_at: Some(slot.version), states: &states, ..scene }, earlier)
+        let scene = Scene::of_stored(stored, "platform/analytics".into(), "0.1.0", 9);
+        receipt::of(Scene { looked_at: Some(stored.version), states: &states, ..scene }, earlier)
     };
-    let first = looked(&held(3), MemberState::Pending, None);
-    let second = looked(&held(3), MemberState::Committed, Some(&first));
-    assert_eq!(second.observed.expect("a look").members[0].state, "Committed");
+    let first = looked(&held(3), ReplicaState::Pending, None);
+    let second = looked(&held(3), ReplicaState::Committed, Some(&first));
+    assert_eq!(second.observed.expect("a look").replicas[0].state, "Committed");
     let unseen = held(7);
-    let scene = Scene::of_slot(&unseen, "platform/analytics".into(), "0.1.0", 9);
+    let scene = Scene::of_stored(&unseen, "platform/analytics".into(), "0.1.0", 9);
     let versions: Vec<u64> =
         receipt::of(scene, Some(&first)).history.iter().map(|look| look.version).collect();
     assert_eq!(versions, [3, 7]);
-    let scene = Scene::of_slot(&unseen, "platform/analytics".into(), "0.1.0", 9);
+    let scene = Scene::of_stored(&unseen, "platform/analytics".into(), "0.1.0", 9);
     let server_versions = [(server(1), "25.8".to_owned()), (server(9), "24.8".to_owned())].into();
     let told = receipt::of(Scene { server_versions, ..scene }, None).server_versions;
     assert_eq!(told.into_keys().collect::<Vec<_>>(), [server(1)], "of members alone");

@@ -8,7 +8,7 @@ use crate::support::run::{Receipts, until_quiet};
 use crate::support::verdicts::{applied, decide, make_private, swap_with_private};
 use crate::support::world::World;
 use publication_protocol::receipt::{self, Document, Scene};
-use publication_protocol::record::{Record, Slot};
+use publication_protocol::record::{Record, StoredRecord};
 use publication_protocol::types::identity::RowExpectation;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -143,17 +143,17 @@ fn receipts() -> Vec<Document> {
         receipts.last.unwrap()
     };
     let partial = World::new(2, true);
-    partial.lock().members[1].refuses.insert("publish", 123);
+    partial.lock().replicas[1].refuses.insert("publish", 123);
     let stalled = receipt(&partial);
     make_private(&partial);
     swap_with_private(&partial, 1);
-    let slot = applied(decide(&partial, publication_protocol::verdict::Decision::Committed));
-    let of = |slot: &Slot| receipt::of(Scene::of_slot(slot, "p/c".into(), "0", 1), None);
+    let stored = applied(decide(&partial, publication_protocol::verdict::Decision::Committed));
+    let of = |stored: &StoredRecord| receipt::of(Scene::of_stored(stored, "p/c".into(), "0", 1), None);
     let mut folded: Record = record_in(publication_protocol::types::phase::Phase::Completed, 2);
     folded.payload.dispatches[1].receipt.as_mut().unwrap().fold();
     folded.payload.rows = RowExpectation::Between { min: 1, max: None };
-    let folded = Slot { record: folded, version: 5 };
-    vec![receipt(&World::new(3, true)), receipt(&World::new(2, false)), stalled, of(&slot), of(&folded)]
+    let folded = StoredRecord { record: folded, version: 5 };
+    vec![receipt(&World::new(3, true)), receipt(&World::new(2, false)), stalled, of(&stored), of(&folded)]
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn every_finding_is_on_the_page() {
         include_str!("../../src/receipt/live.rs"),
         include_str!("../../src/receipt/set.rs"),
         include_str!("../../src/receipt/verify.rs"),
-        include_str!("../../src/receipt/verify/members.rs"),
+        include_str!("../../src/receipt/verify/replicas.rs"),
         include_str!("../../src/receipt/verify/order.rs"),
         include_str!("../../src/receipt/verify/repair.rs"),
         include_str!("../../src/receipt/verify/steps.rs"),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 type Tamper = fn(&mut Value);
 
-fn member(n: u32) -> String {
+fn replica(n: u32) -> String {
     server(n).to_string()
 }
 
@@ -73,10 +73,10 @@ fn a_tampered_receipt_is_refused_by_name_although_its_digests_fit() {
         ("the retire's result is gone", "ResultMissing", |j| steps(j)[1]["result"] = Value::Null),
         ("an entry is gone", "ResultWithoutEntry", |j| steps(j)[0]["entry"] = Value::Null),
         ("a host's result is gone", "ResultIncomplete", |j| {
-            steps(j)[0]["result"]["codes"].as_object_mut().unwrap().remove(&member(2));
+            steps(j)[0]["result"]["codes"].as_object_mut().unwrap().remove(&replica(2));
         }),
         ("a stranger's result", "ResultIncomplete", |j| {
-            steps(j)[0]["result"]["codes"][member(9)] = json!(0);
+            steps(j)[0]["result"]["codes"][replica(9)] = json!(0);
         }),
         ("it says released", "PhaseContradicted", |j| j["account"]["phase"] = json!("RELEASED")),
         ("it says abandoned", "VerdictMissing", |j| j["account"]["phase"] = json!("ABANDONED")),

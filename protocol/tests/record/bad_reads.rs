@@ -1,4 +1,4 @@
-//! C-9, C-13, F-2, F-3, H-2: what stale, lost, torn and malformed reads of the slot mean.
+//! C-9, C-13, F-2, F-3, H-2: what stale, lost, torn and malformed reads of the record mean.
 #![allow(clippy::panic)]
 
 use crate::record::ownership::{code, holding, other, pass};
@@ -31,7 +31,7 @@ fn a_malformed_record_is_never_overwritten() {
     ] {
         for intent in [intent(), other()] {
             let world = holding(&record_in(Phase::Completed, 2));
-            spoil(world.lock().slot.last_mut().expect("a row"));
+            spoil(world.lock().stored.last_mut().expect("a row"));
             let report = pass(&world, &intent);
             assert_eq!((code(&report), report.end), (Some(ErrorCode::AuthorityMalformed), End::Stalled));
             assert_eq!(world.counts().mutations, 0);
@@ -46,14 +46,14 @@ fn the_older_record_is_never_taken_and_blocks_only_after_the_bound() {
     let mut stepper = Stepper::new(&world, &intent());
     stepper.until_cas("DISPATCHING");
     world.lock().witnesses.clear();
-    world.lock().members[1].lag = 1;
+    world.lock().replicas[1].lag = 1;
     let report = pass(&world, &intent());
     assert_eq!((report.findings[0].rule, report.end), ("C-13", End::Waiting));
     world.advance(STALE_READ_MS_MAX + 1);
     let report = one(&world, &intent(), report.memory).expect("no crash");
     assert_eq!((code(&report), report.end), (Some(ErrorCode::AuthorityUnavailable), End::Stalled));
     assert_eq!(world.counts().mutations, 1, "only the PREPARED of before");
-    world.lock().members[1].lag = 0;
+    world.lock().replicas[1].lag = 0;
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
 }
 
@@ -77,17 +77,17 @@ fn authority_lost_in_each_form() {
     let world = holding(&record_in(Phase::Dispatching, 2));
     let report = pass(&world, &witnessed(RootId::draw(&random(3)), 0));
     assert_eq!((code(&report), report.end), (Some(ErrorCode::AuthorityLost), End::Stalled));
-    // The row is missing on every member.
+    // The row is missing on every replica.
     let world = World::new(2, true);
     assert_eq!(code(&pass(&world, &witnessed(root, 0))), Some(ErrorCode::AuthorityLost));
-    // Every member stays below the shown version.
+    // Every replica stays below the shown version.
     let world = holding(&record_in(Phase::Dispatching, 2));
     let [first, second] = over_time(&world, &witnessed(root, 5));
     assert_eq!((code(&first), first.end), (Some(ErrorCode::AuthorityUnavailable), End::Waiting));
     assert_eq!((code(&second), second.end), (Some(ErrorCode::AuthorityLost), End::Stalled));
     let third = one(&world, &witnessed(root, 5), second.memory).expect("no crash");
     assert_eq!(code(&third), Some(ErrorCode::AuthorityLost), "not doubted again at every look");
-    // Somebody else's slot whose history reaches back and does not know the operation.
+    // Somebody else's record whose history reaches back and does not know the operation.
     let mut stranger = record_in(Phase::Completed, 2);
     stranger.operation = other().operation;
     let world = holding(&stranger);
@@ -95,7 +95,7 @@ fn authority_lost_in_each_form() {
     // Nothing of this is latched: with the row back, the operation goes on.
     let world = World::new(2, true);
     pass(&world, &witnessed(root, 0));
-    world.lock().slot.push(VersionedRow { row: record_in(Phase::Prepared, 2).encode(), version: 0 });
+    world.lock().stored.push(VersionedRow { row: record_in(Phase::Prepared, 2).encode(), version: 0 });
     assert_eq!(pass(&world, &witnessed(root, 0)).end, End::Succeeded);
     assert!(world.counts().sends > 0);
 }
@@ -105,7 +105,7 @@ fn authority_lost_in_each_form() {
 fn a_silent_member_may_hold_the_newer_record_so_nothing_is_lost_yet() {
     let root = intent().root;
     for world in [World::new(2, true), holding(&record_in(Phase::Dispatching, 2))] {
-        world.lock().members[1].up = false;
+        world.lock().replicas[1].up = false;
         for report in over_time(&world, &witnessed(root, 5)) {
             assert_eq!(code(&report), Some(ErrorCode::EndpointUnavailable), "{report:?}");
         }
@@ -139,18 +139,18 @@ fn a_listed_operation_reports_its_ending_wherever_the_slot_is_now() {
 #[test]
 fn identity_drift_is_said_when_the_target_is_no_longer_what_was_published() {
     let world = holding(&record_in(Phase::Completed, 2));
-    for member in &mut world.lock().members {
-        member.tables = [(TARGET.to_owned(), NEW)].into();
+    for replica in &mut world.lock().replicas {
+        replica.tables = [(TARGET.to_owned(), NEW)].into();
     }
     assert_eq!(pass(&world, &intent()).findings, vec![]);
-    world.lock().members[1].tables.insert(TARGET.into(), OLD);
+    world.lock().replicas[1].tables.insert(TARGET.into(), OLD);
     let report = pass(&world, &intent());
     assert_eq!((code(&report), report.end), (Some(ErrorCode::IdentityDrift), End::Succeeded));
-    // Nobody knows of a member that cannot be read; what another one says is told all the same.
-    world.lock().members[0].up = false;
+    // Nobody knows of a replica that cannot be read; what another one says is told all the same.
+    world.lock().replicas[0].up = false;
     assert_eq!(code(&pass(&world, &intent())), Some(ErrorCode::IdentityDrift));
-    world.lock().members[0].up = true;
-    world.lock().members[1].up = false;
+    world.lock().replicas[0].up = true;
+    world.lock().replicas[1].up = false;
     let report = pass(&world, &intent());
     assert_eq!((code(&report), report.end), (Some(ErrorCode::EndpointUnavailable), End::Succeeded));
     assert!(report.findings[0].message.contains("cannot confirm that every replica"), "{report:?}");
@@ -161,12 +161,12 @@ fn identity_drift_is_said_when_the_target_is_no_longer_what_was_published() {
 #[test]
 fn the_grace_of_an_unreachable_member_counts_from_its_own_beginning() {
     let world = World::new(2, true);
-    world.lock().members[0].unhealthy = true;
+    world.lock().replicas[0].unhealthy = true;
     let waiting = pass(&world, &intent());
     assert_eq!((code(&waiting), waiting.end), (Some(ErrorCode::CandidateNotConverged), End::Waiting));
     world.advance(10 * UNOBSERVED_GRACE_MS);
     let waiting = one(&world, &intent(), waiting.memory).expect("no crash");
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     let blip = one(&world, &intent(), waiting.memory).expect("no crash");
     assert_eq!((code(&blip), blip.end), (Some(ErrorCode::EndpointUnavailable), End::Waiting));
     world.advance(UNOBSERVED_GRACE_MS + 1);
@@ -180,9 +180,9 @@ fn a_torn_read_is_looked_at_again_before_it_stalls_the_operation() {
     let world = holding(&record_in(Phase::InProgress, 2));
     let mut stepper = Stepper::new(&world, &intent());
     let call = stepper.until(PortAnswer::Begin, reads_tables);
-    // One member was read while it swapped: the new generation under both names.
-    let PortAnswer::Members { members: mut answer, .. } = stepper.perform(call) else { panic!("members") };
-    answer.members[0].tables.insert(TARGET.into(), fact(NEW, 1));
+    // One replica was read while it swapped: the new generation under both names.
+    let PortAnswer::Replicas { replicas: mut answer, .. } = stepper.perform(call) else { panic!("members") };
+    answer.replicas[0].tables.insert(TARGET.into(), fact(NEW, 1));
     let report = stepper.finish(tables_read(answer));
     assert_ne!(report.class.and_then(Classification::cause), Some("MemberUnknown"), "{report:?}");
     assert_eq!((report.end, world.counts().member_reads), (End::Waiting, 2));
@@ -197,12 +197,12 @@ fn only_a_member_that_is_unknown_twice_in_a_row_stalls_the_operation() {
         let world = holding(&record_in(Phase::InProgress, 2));
         let mut stepper = Stepper::new(&world, &intent());
         let mut input = PortAnswer::Begin;
-        for member in torn {
+        for replica in torn {
             let call = stepper.until(input, reads_tables);
-            let PortAnswer::Members { members: mut answer, .. } = stepper.perform(call) else {
+            let PortAnswer::Replicas { replicas: mut answer, .. } = stepper.perform(call) else {
                 panic!("members")
             };
-            answer.members[*member].tables.insert(TARGET.into(), fact(NEW, 1));
+            answer.replicas[*replica].tables.insert(TARGET.into(), fact(NEW, 1));
             input = tables_read(answer);
         }
         let report = stepper.finish(input);
@@ -222,12 +222,12 @@ fn admission_does_not_block_on_a_swap_that_began_after_it_read_the_record() {
         if taken {
             world
                 .lock()
-                .slot
+                .stored
                 .push(VersionedRow { row: record_in(Phase::InProgress, 2).encode(), version: 0 });
         }
-        world.lock().members[1].tables.remove(TARGET);
-        let members = stepper.perform(call);
-        let report = stepper.finish(members);
+        world.lock().replicas[1].tables.remove(TARGET);
+        let replicas = stepper.perform(call);
+        let report = stepper.finish(replicas);
         assert_eq!((report.end, code(&report)), wanted);
     }
 }
@@ -241,12 +241,12 @@ fn a_deleted_object_whose_status_lags_does_not_forget_what_is_in_flight() {
     deleted.deleted = true;
     let mut stepper = Stepper::new(&world, &deleted);
     let call = stepper.until(PortAnswer::Begin, reads_tables);
-    let members = stepper.perform(call);
-    stepper.until(members, |call| matches!(call, PortCall::ReadRecord(_)));
+    let replicas = stepper.perform(call);
+    stepper.until(replicas, |call| matches!(call, PortCall::ReadRecord(_)));
     let failures = vec![("h1:9000".into(), ReadFailure::Unavailable)];
     let report = stepper.done(PortAnswer::Record(AuthorityRead { failures, ..AuthorityRead::default() }));
     assert_eq!(report.end, End::Waiting, "{report:?}");
-    // Without any sight of the slot, and without a witness, nothing can be in flight (C-14).
+    // Without any sight of the record, and without a witness, nothing can be in flight (C-14).
     let mut stepper = Stepper::new(&world, &deleted);
     stepper.next(PortAnswer::Begin);
     let failures = vec![("h1:9000".into(), ReadFailure::Unavailable)];
@@ -260,8 +260,8 @@ fn a_deleted_object_whose_status_lags_does_not_forget_what_is_in_flight() {
 #[test]
 fn a_status_that_shows_the_record_spares_no_read_before_the_dispatch() {
     let world = holding(&record_in(Phase::Prepared, 2));
-    for member in &mut world.lock().members {
-        member.tables.insert(TARGET.into(), 7);
+    for replica in &mut world.lock().replicas {
+        replica.tables.insert(TARGET.into(), 7);
     }
     pass(&world, &witnessed(intent().root, 0));
     assert_eq!((world.phases(), world.publications()), (vec!["PREPARED".into(), "RELEASED".into()], 0));
@@ -272,7 +272,7 @@ fn a_status_that_shows_the_record_spares_no_read_before_the_dispatch() {
 #[test]
 fn an_object_that_is_kept_out_remembers_what_its_names_are() {
     let away = World::new(2, true);
-    away.lock().members[1].up = false;
+    away.lock().replicas[1].up = false;
     let held = holding(&record_in(Phase::InProgress, 2));
     let prepared = holding(&record_in(Phase::Prepared, 2));
     for (world, intent, why) in [
@@ -296,12 +296,12 @@ fn an_object_that_is_kept_out_remembers_what_its_names_are() {
 #[test]
 fn an_object_whose_record_could_not_be_read_or_written_remembers_them_as_well() {
     let lost = World::new(2, true);
-    // Calls of a pass: slot, members, preflight, CAS.
+    // Calls of a pass: record, replicas, preflight, CAS.
     lost.lock().faults.insert(3, Fault::LostBefore);
     let away = World::new(2, true);
-    away.lock().members.iter_mut().for_each(|member| member.keeper = false);
+    away.lock().replicas.iter_mut().for_each(|replica| replica.keeper = false);
     let malformed = holding(&record_in(Phase::Completed, 2));
-    malformed.lock().slot.last_mut().expect("a row").row.payload.push('x');
+    malformed.lock().stored.last_mut().expect("a row").row.payload.push('x');
     let spent = holding(&record_in(Phase::Abandoned, 2));
     for (world, why) in [
         (spent, ErrorCode::CandidateNameSpent),
@@ -319,7 +319,7 @@ fn an_object_whose_record_could_not_be_read_or_written_remembers_them_as_well() 
     }
     // Nobody is asked twice whether he answers.
     let unreachable = World::new(2, true);
-    unreachable.lock().members.iter_mut().for_each(|member| member.up = false);
+    unreachable.lock().replicas.iter_mut().for_each(|replica| replica.up = false);
     assert_eq!(code(&pass(&unreachable, &intent())), Some(ErrorCode::EndpointUnavailable));
     assert_eq!(unreachable.counts().member_reads, 0);
 }
@@ -329,14 +329,14 @@ fn an_object_whose_record_could_not_be_read_or_written_remembers_them_as_well() 
 #[test]
 fn members_that_gave_no_answer_are_asked_for_the_names_alone() {
     let world = World::new(2, true);
-    world.lock().members[0].unhealthy = true;
+    world.lock().replicas[0].unhealthy = true;
     let admission = |call: &PortCall| reads_tables(call);
     let mut stepper = Stepper::new(&world, &intent());
     let call = stepper.until(PortAnswer::Begin, admission);
-    let PortAnswer::Members { members: mut answer, .. } = stepper.perform(call) else { panic!("members") };
+    let PortAnswer::Replicas { replicas: mut answer, .. } = stepper.perform(call) else { panic!("members") };
     let seen = stepper.done(tables_read(answer.clone()));
     assert_eq!(code(&seen), Some(ErrorCode::CandidateNotConverged), "what was seen is not asked for again");
-    answer.members.clear();
+    answer.replicas.clear();
     answer.failures.push(("h1:9000".into(), ReadFailure::Unavailable));
     let mut stepper = Stepper::new(&world, &intent());
     stepper.until(PortAnswer::Begin, admission);

@@ -14,8 +14,8 @@ use publication_protocol::types::phase::Phase;
 #[test]
 fn a_record_of_every_phase_is_read_as_it_was_written() {
     for phase in Phase::ALL {
-        for (format, members) in [(1, 2), (1, 64), (2, 2), (2, 64)] {
-            let record = in_format(format, record_in(phase, members));
+        for (format, replicas) in [(1, 2), (1, 64), (2, 2), (2, 64)] {
+            let record = in_format(format, record_in(phase, replicas));
             assert_eq!(Record::decode(&record.encode()), Ok(record));
         }
     }
@@ -149,9 +149,9 @@ fn of_its_releases_an_operation_lists_one_and_others_stay() {
 }
 
 /// Every list as full as the protocol lets it become, every receipt complete.
-fn full(members: u32) -> Record {
+fn full(replicas: u32) -> Record {
     let mut record = account(dispatched(
-        prepared(members, true),
+        prepared(replicas, true),
         Phase::Dispatching,
         Action::Publish,
         CANDIDATE,
@@ -174,12 +174,12 @@ fn full(members: u32) -> Record {
 #[test]
 fn the_worst_case_of_64_members_fits_and_bounds_a_full_record() {
     // A change of these changes which clusters are admitted.
-    for (members, bytes) in [(2, 51_562), (64, 67_916)] {
-        let worst = prepared(members, true).worst_case_bytes();
-        assert!(worst <= RECORD_V2_BYTES_MAX, "{members} members: {worst} bytes");
-        assert_eq!(worst, bytes, "{members} members");
-        let full = full(members).encode().payload.len();
-        assert!(full <= worst, "{members} members: {full} of {worst} bytes");
+    for (replicas, bytes) in [(2, 51_562), (64, 67_916)] {
+        let worst = prepared(replicas, true).worst_case_bytes();
+        assert!(worst <= RECORD_V2_BYTES_MAX, "{replicas} members: {worst} bytes");
+        assert_eq!(worst, bytes, "{replicas} members");
+        let full = full(replicas).encode().payload.len();
+        assert!(full <= worst, "{replicas} members: {full} of {worst} bytes");
     }
 }
 

@@ -43,7 +43,7 @@ fn after_exact_read(
     let call = stepper.next(acknowledged());
     let PortCall::ReadExact(asked, _) = &call else { panic!("{call:?}") };
     assert_eq!(*asked, server(1), "C-3: the server that was written to");
-    let before = world.lock().slot.last().cloned().expect("PREPARED");
+    let before = world.lock().stored.last().cloned().expect("PREPARED");
     let input = PortAnswer::Exact(read(&world, &mutation, before));
     stepper.next(input)
 }
@@ -140,7 +140,7 @@ fn the_statements_carry_the_whole_predicate() {
     assert!(matches!(insert, Mutation::Insert(ref row) if row.dispatch_epoch == 0), "{insert:?}");
     let (world, _, _, update) = before_cas();
     let Mutation::Update { row, expected } = update else { panic!("{update:?}") };
-    let prepared = world.lock().slot.last().cloned().expect("PREPARED");
+    let prepared = world.lock().stored.last().cloned().expect("PREPARED");
     assert_eq!(expected.version, prepared.version);
     assert_eq!(expected.operation_id, prepared.row.operation_id);
     assert_eq!(expected.fence_token, prepared.row.fence_token);
@@ -315,7 +315,7 @@ fn before_the_last_read(world: &World) -> (Stepper, PortCall) {
 fn every_member_must_read_the_judged_record_right_before_the_cas() {
     let world = World::new(2, true);
     let (mut stepper, call) = before_the_last_read(&world);
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     let read = stepper.perform(call);
     let report = stepper.done(read);
     assert_eq!((code(&report), world.counts().mutations), (ErrorCode::EndpointUnavailable, 1));
@@ -323,7 +323,7 @@ fn every_member_must_read_the_judged_record_right_before_the_cas() {
     let (mut stepper, call) = before_the_last_read(&world);
     // Another worker prepared it anew meanwhile: what was revalidated is no longer what is held.
     let other = VersionedRow { row: crate::support::build::prepared(2, true).encode(), version: 1 };
-    world.lock().slot.push(other);
+    world.lock().stored.push(other);
     let read = stepper.perform(call);
     let report = stepper.done(read);
     assert_eq!((code(&report), report.findings[0].rule), (ErrorCode::CasConflict, "D-1"));
@@ -337,17 +337,17 @@ fn an_observation_is_discarded_when_the_record_moved_under_it() {
     use publication_protocol::types::phase::Phase;
     let world = World::new(2, true);
     let dispatching = record_in(Phase::Dispatching, 2);
-    world.lock().slot.push(VersionedRow { row: dispatching.encode(), version: 0 });
+    world.lock().stored.push(VersionedRow { row: dispatching.encode(), version: 0 });
     let mut stepper = Stepper::new(&world, &intent());
     let call = stepper.until(PortAnswer::Begin, reads_tables);
     let mut moved = dispatching;
     moved.phase = Phase::InProgress;
-    world.lock().slot.push(VersionedRow { row: moved.encode(), version: 1 });
-    let members = stepper.perform(call);
-    let report = stepper.finish(members);
+    world.lock().stored.push(VersionedRow { row: moved.encode(), version: 1 });
+    let replicas = stepper.perform(call);
+    let report = stepper.finish(replicas);
     let counts = world.counts();
     assert_eq!((counts.scans, counts.member_reads, counts.mutations), (2, 2, 0), "looked at anew");
-    assert_eq!(report.slot.map(|slot| slot.version), Some(1));
+    assert_eq!(report.stored.map(|stored| stored.version), Some(1));
 }
 
 // proves: F
@@ -360,10 +360,10 @@ fn what_finishes_between_two_reads_is_no_contradiction() {
     assert_eq!(world.publications(), 1);
     let mut stepper = Stepper::new(&world, &intent());
     let first = stepper.until(PortAnswer::Begin, |call| {
-        matches!(call, PortCall::Scan { .. } | PortCall::Members { .. } | PortCall::States(_))
+        matches!(call, PortCall::Scan { .. } | PortCall::Replicas { .. } | PortCall::States(_))
     });
     let read = stepper.perform(first);
-    // Read before the members, the queue can only be behind them: a mixed or early state, never a false end.
+    // Read before the replicas, the queue can only be behind them: a mixed or early state, never a false end.
     world.lock().execute_all();
     let report = stepper.finish(read);
     assert_eq!(report.class, Some(Classification::CommittedPendingReceipt));

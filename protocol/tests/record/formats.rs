@@ -3,9 +3,9 @@
 use crate::support::build::{self, binding_in_format, in_format, intent, inventory, record_in};
 use crate::support::run::{one, until_quiet};
 use crate::support::world::{Execution, World};
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::record::{RawRow, Record, RecordError, Slot, VersionedRow};
+use publication_protocol::record::{RawRow, Record, RecordError, StoredRecord, VersionedRow};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::limits::{RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX};
@@ -33,7 +33,7 @@ fn retained() -> Value {
 
 fn written_formats(world: &World) -> Vec<u32> {
     let format = |row: &VersionedRow| Record::decode(&row.row).expect("a record").payload.schema;
-    world.lock().slot.iter().map(format).collect()
+    world.lock().stored.iter().map(format).collect()
 }
 
 fn unfenced_world() -> World {
@@ -45,7 +45,7 @@ fn unfenced_world() -> World {
 fn fence(world: &World) {
     let mut inner = world.lock();
     let found = inner.binding.last().expect("a binding row");
-    if let Some(mutation) = FacadeBinding::of(&inventory(2)).upgrade(found) {
+    if let Some(mutation) = ControlTableBinding::of(&inventory(2)).upgrade(found) {
         inner.apply(&mutation);
     }
 }
@@ -73,8 +73,8 @@ fn the_format_changes_no_receipt_and_no_evidence_digest() {
             let row = in_format(format, record_in(phase, 2)).encode();
             let record = Record::decode(&row).expect("a record");
             let receipt = record.account_digest();
-            let slot = Slot { record, version: 3 };
-            (receipt, evidence::digest(&slot, evidence::queue_digest(None), &build::admissible(2)))
+            let stored = StoredRecord { record, version: 3 };
+            (receipt, evidence::digest(&stored, evidence::queue_digest(None), &build::admissible(2)))
         });
         assert_eq!(old, new, "{phase}");
     }
@@ -93,7 +93,7 @@ fn a_row_that_this_operator_cannot_write_back_is_left_alone() {
         let row = edited(edit);
         assert_eq!(Record::decode(&row), Err(RecordError::UnknownVersion(2)), "{what}");
         let world = World::new(2, true);
-        world.lock().slot.push(VersionedRow { row, version: 0 });
+        world.lock().stored.push(VersionedRow { row, version: 0 });
         let report = until_quiet(&world, &intent());
         let finding = &report.findings[0];
         assert_eq!((report.end, finding.code), (End::Stalled, ErrorCode::AuthorityMalformed), "{what}");
@@ -113,7 +113,7 @@ fn tables_that_differ_by_member_are_read_and_written_back() {
     row.payload_sha256 =
         publication_protocol::types::canonical::Digest::of_bytes(row.payload.as_bytes()).to_string();
     let record = Record::decode(&row).expect("a record");
-    let desired: Vec<_> = record.extension.by_member.iter().map(|tables| tables.desired.clone()).collect();
+    let desired: Vec<_> = record.extension.by_replica.iter().map(|tables| tables.desired.clone()).collect();
     assert_eq!(desired, [build::generation(build::NEW), build::generation(build::OLD)]);
     assert_eq!(record.encode(), row);
 }
@@ -162,11 +162,11 @@ fn each_format_has_its_own_size_limit() {
 #[test]
 fn the_fence_upgrades_only_an_older_row_of_the_same_binding() {
     let world = unfenced_world();
-    let (binding, old) = (FacadeBinding::of(&inventory(2)), world.lock().binding[0].clone());
+    let (binding, old) = (ControlTableBinding::of(&inventory(2)), world.lock().binding[0].clone());
     assert_eq!(binding.matches(&old.row), Ok(()));
-    assert!(!FacadeBinding::is_current_format(&old.row));
-    assert_eq!(FacadeBinding::of(&inventory(3)).upgrade(&old), None, "other servers");
-    assert_eq!(FacadeBinding { cluster: "other".into(), ..binding.clone() }.upgrade(&old), None);
+    assert!(!ControlTableBinding::is_current_format(&old.row));
+    assert_eq!(ControlTableBinding::of(&inventory(3)).upgrade(&old), None, "other servers");
+    assert_eq!(ControlTableBinding { cluster: "other".into(), ..binding.clone() }.upgrade(&old), None);
     assert_eq!(binding.upgrade(&VersionedRow { row: binding_in_format(3, 2).encode(), version: 0 }), None);
 
     let mutation = binding.upgrade(&old).expect("an upgrade");
@@ -175,7 +175,7 @@ fn the_fence_upgrades_only_an_older_row_of_the_same_binding() {
     world.lock().apply(&mutation);
     let new = VersionedRow { row: binding_in_format(2, 2).encode(), version: 1 };
     assert_eq!(world.lock().binding, [old, new.clone()]);
-    assert!(FacadeBinding::is_current_format(&new.row));
+    assert!(ControlTableBinding::is_current_format(&new.row));
     assert_eq!(binding.upgrade(&new), None);
 }
 
@@ -198,7 +198,7 @@ fn an_operation_that_began_in_format_1_ends_in_format_2() {
     world.lock().execution = Execution::Manual;
     let _ = one(&world, &intent(), Memory::default());
     assert_eq!(world.phase(), Some(Phase::InProgress));
-    for stored in &mut world.lock().slot {
+    for stored in &mut world.lock().stored {
         stored.row = in_format(1, Record::decode(&stored.row).expect("a record")).encode();
     }
     world.lock().binding[0].row = binding_in_format(1, 2).encode();

@@ -100,15 +100,15 @@ fn tokens_are_opaque_short_and_new_each_time() {
 fn the_inventory_digest_knows_members_and_not_their_order() {
     let base = inventory(3);
     let mut turned = base.clone();
-    turned.members.reverse();
+    turned.replicas.reverse();
     assert_eq!(base.digest(), turned.digest());
     let changes: [fn(&mut Inventory); 6] = [
         |i| i.cluster = "c2".into(),
-        |i| i.members[0].shard = 2,
-        |i| i.members[0].replica = 9,
-        |i| i.members[0].host = "h9".into(),
-        |i| i.members[0].port = 9440,
-        |i| i.members[0].server_uuid = server(9),
+        |i| i.replicas[0].shard = 2,
+        |i| i.replicas[0].number = 9,
+        |i| i.replicas[0].host = "h9".into(),
+        |i| i.replicas[0].port = 9440,
+        |i| i.replicas[0].server_uuid = server(9),
     ];
     let mut seen = BTreeSet::from([base.digest(), inventory(2).digest()]);
     for change in changes {

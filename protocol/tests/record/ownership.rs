@@ -1,4 +1,4 @@
-//! C-8..C-12, H-3, B-7: who may have the slot.
+//! C-8..C-12, H-3, B-7: who may have the record.
 #![allow(clippy::panic)]
 
 use crate::support::build::{CANDIDATE, NEW, TARGET, account, intent, intent_of, names, prepared, record_in};
@@ -13,10 +13,10 @@ use publication_protocol::types::finding::Finding;
 use publication_protocol::types::limits::RECENT_OPERATIONS_MAX;
 use publication_protocol::types::phase::Phase;
 
-/// A world whose slot holds this record.
+/// A world whose control table has this record.
 pub fn holding(record: &Record) -> World {
     let world = World::new(2, true);
-    world.lock().slot.push(VersionedRow { row: record.encode(), version: 0 });
+    world.lock().stored.push(VersionedRow { row: record.encode(), version: 0 });
     world
 }
 
@@ -61,9 +61,9 @@ fn a_final_slot_is_taken_under_a_fresh_candidate_name_and_its_history_is_inherit
         let world = holding(&old);
         let fresh =
             publication_protocol::types::identity::Names::new("c", "db", TARGET, "t__pub_2").expect("names");
-        for member in &mut world.lock().members {
-            member.tables.remove(CANDIDATE);
-            member.tables.insert("t__pub_2".into(), NEW);
+        for replica in &mut world.lock().replicas {
+            replica.tables.remove(CANDIDATE);
+            replica.tables.insert("t__pub_2".into(), NEW);
         }
         let intent = intent_of("uid-2", fresh);
         assert_eq!(pass(&world, &intent).end, End::Succeeded, "{phase}");
@@ -107,10 +107,10 @@ fn a_prepared_slot_is_taken_only_when_a_live_get_shows_its_owner_gone() {
     world.lock().owner_gone = Some(true);
     assert_eq!(code(&pass(&world, &other())), Some(ErrorCode::AuthorityConflict));
     assert_eq!(world.counts().owner_reads, 0);
-    // And not while a member's own view of the slot is missing (B-5).
+    // And not while a replica's own view of the record is missing (B-5).
     let world = holding(&record_in(Phase::Prepared, 2));
     world.lock().owner_gone = Some(true);
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     assert_eq!(code(&pass(&world, &other())), Some(ErrorCode::EndpointUnavailable));
     assert_eq!(world.counts().mutations, 0);
 }
@@ -120,18 +120,18 @@ fn a_prepared_slot_is_taken_only_when_a_live_get_shows_its_owner_gone() {
 fn prepared_is_released_when_what_it_bound_changed_and_kept_when_a_member_is_silent() {
     let bound = || holding(&record_in(Phase::Prepared, 2));
     let world = bound();
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     assert_eq!(pass(&world, &intent()).end, End::Waiting);
     assert_eq!(world.phases(), ["PREPARED"], "waited for");
     for change in [
         (|world: &World| {
-            world.lock().members.iter_mut().for_each(|m| {
+            world.lock().replicas.iter_mut().for_each(|m| {
                 m.tables.insert(TARGET.into(), 7);
             });
         }) as fn(&World),
-        |world| world.lock().members.iter_mut().for_each(|m| m.unhealthy = true),
+        |world| world.lock().replicas.iter_mut().for_each(|m| m.unhealthy = true),
         |world| {
-            world.lock().members[0].tables.remove(CANDIDATE);
+            world.lock().replicas[0].tables.remove(CANDIDATE);
         },
     ] {
         let world = bound();
@@ -144,16 +144,16 @@ fn prepared_is_released_when_what_it_bound_changed_and_kept_when_a_member_is_sil
     let world = holding(&prepared(2, false));
     pass(&world, &intent());
     assert_eq!(world.phases(), ["PREPARED", "RELEASED"]);
-    // Deleted, also while a member is down: the finalizer does not hang (K30).
+    // Deleted, also while a replica is down: the finalizer does not hang (K30).
     let world = bound();
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     let mut deleted = intent();
     deleted.deleted = true;
     assert_eq!(pass(&world, &deleted).end, End::Gone);
     assert_eq!(world.phases(), ["PREPARED", "RELEASED"]);
 }
 
-/// Access was taken away: others do not wait for a slot from which nothing will be sent; what was sent waits as it is.
+/// Access was taken away: others do not wait for a record from which nothing will be sent; what was sent waits as it is.
 // proves: C-10
 #[test]
 fn whoever_may_not_publish_any_more_releases_what_was_only_prepared() {
@@ -161,7 +161,7 @@ fn whoever_may_not_publish_any_more_releases_what_was_only_prepared() {
     let denied = Intent { denied: Some(finding.clone()), ..intent() };
     for away in [false, true] {
         let world = holding(&record_in(Phase::Prepared, 2));
-        world.lock().members[1].up = !away;
+        world.lock().replicas[1].up = !away;
         let report = pass(&world, &denied);
         assert_eq!((world.phase(), report.end), (Some(Phase::Released), End::Stalled));
         assert_eq!((report.findings, world.publications()), (vec![finding.clone()], 0));
@@ -248,12 +248,12 @@ fn what_was_dispatched_is_not_released_by_a_deletion() {
     }
 }
 
-/// PREPARED was written, and its worker died before the witness: the deadline frees the slot, whoever else is away.
+/// PREPARED was written, and its worker died before the witness: the deadline frees the record, whoever else is away.
 // proves: C-10
 #[test]
 fn a_deadline_releases_a_prepared_slot_although_a_member_is_away() {
     let world = holding(&record_in(Phase::Prepared, 2));
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     let waits = pass(&world, &intent());
     assert_eq!((waits.end, world.counts().mutations), (End::Waiting, 0), "no reason without a deadline");
     let mut late = intent();

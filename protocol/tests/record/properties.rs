@@ -8,7 +8,7 @@ use publication_protocol::sql::parse::{
     Ddl, Statement, TableName, Token, fingerprint, parse_statement, table_elements, tokenize,
 };
 use publication_protocol::strategy::exchange::classify::{Classification, QueueSummary, classify};
-use publication_protocol::strategy::exchange::replica::{MemberState, member_state};
+use publication_protocol::strategy::exchange::replica::{ReplicaState, replica_state};
 use publication_protocol::types::identity::Names;
 use publication_protocol::types::phase::Phase;
 use std::collections::BTreeMap;
@@ -92,7 +92,7 @@ fn see(rows: &[QueueRow]) -> QueueView {
     )
 }
 
-fn state() -> impl Strategy<Value = MemberState> {
+fn state() -> impl Strategy<Value = ReplicaState> {
     (0..4_u64, 0..4_u64, 0..4_u64, 0..6_u8).prop_map(|(target, candidate, retired, answered)| {
         let record = record_in(Phase::RetirePending, 2);
         let names = ["t".to_owned(), record.payload.names.candidate.clone(), RETIRED.to_owned()];
@@ -102,7 +102,7 @@ fn state() -> impl Strategy<Value = MemberState> {
         });
         let tables: BTreeMap<_, _> =
             names.into_iter().zip(facts).take(if answered == 0 { 2 } else { 3 }).collect();
-        member_state(&record, &tables)
+        replica_state(&record, &tables)
     })
 }
 
@@ -114,7 +114,7 @@ proptest! {
     fn inventory_digests_do_not_depend_on_order(order in Just((0..6_usize).collect::<Vec<_>>()).prop_shuffle()) {
         let base = inventory(6);
         let mut shuffled = base.clone();
-        shuffled.members = order.into_iter().map(|at| base.members[at].clone()).collect();
+        shuffled.replicas = order.into_iter().map(|at| base.replicas[at].clone()).collect();
         prop_assert_eq!(base.digest(), shuffled.digest());
     }
 
@@ -162,9 +162,9 @@ proptest! {
     fn the_classifier_is_total_and_final_phases_do_nothing(
         at in 0..11_usize, states in prop::collection::vec(state(), 0..6), drift: bool, rows in queue_rows()
     ) {
-        let members: Vec<&MemberState> = states.iter().collect();
+        let replicas: Vec<&ReplicaState> = states.iter().collect();
         let phase = Phase::ALL[at];
-        let class = classify(phase, &members, QueueSummary::of_view(&see(&rows)), drift);
+        let class = classify(phase, &replicas, QueueSummary::of_view(&see(&rows)), drift);
         prop_assert_eq!(class == Classification::Nothing, phase.is_final());
         prop_assert_eq!(class.code().is_some(), class.cause().is_some()
             || matches!(class, Classification::PartialTerminal | Classification::FailedUnchanged));
@@ -173,9 +173,9 @@ proptest! {
     // proves: C-9
     #[test]
     fn records_round_trip_and_hostile_rows_are_refused(
-        at in 0..11_usize, members in 2..9_u32, cut in 0..4_000_usize, junk in ".{0,60}"
+        at in 0..11_usize, replicas in 2..9_u32, cut in 0..4_000_usize, junk in ".{0,60}"
     ) {
-        let record = record_in(Phase::ALL[at], members);
+        let record = record_in(Phase::ALL[at], replicas);
         let row = record.encode();
         prop_assert_eq!(Record::decode(&row), Ok(record));
         let payload: String = row.payload.chars().take(cut.min(row.payload.len() - 1)).collect();

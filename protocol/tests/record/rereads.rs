@@ -1,4 +1,4 @@
-//! What a read of the authority is worth when a member is silent, when the record moves, and after a write of the binding.
+//! What a read of the authority is worth when a replica is silent, when the record moves, and after a write of the binding.
 #![allow(clippy::panic)]
 
 use crate::support::build::{ALIEN, TARGET, intent, inventory, record_in, root, server};
@@ -7,7 +7,7 @@ use crate::support::run::one;
 use crate::support::stepper::{Stepper, reads_tables};
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::{Mutation, MutationAnswer};
 use publication_protocol::driver::intent::Intent;
@@ -27,7 +27,7 @@ fn a_deleted_object_releases_its_slot_although_a_member_is_silent() {
     let world = World::new(2, true);
     Stepper::new(&world, &intent()).until_cas("DISPATCHING");
     assert!(!world.lock().witnesses.is_empty(), "the object has shown the version that is read");
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     Stepper::new(&world, &Intent { deleted: true, ..intent() }).finish(PortAnswer::Begin);
     assert_eq!(world.phases(), ["PREPARED", "RELEASED"]);
 }
@@ -44,9 +44,9 @@ fn a_record_that_never_rests_ends_the_pass() {
         if reads_tables(&call) {
             observations += 1;
             assert!(observations < 100, "without end");
-            let mut row = world.lock().slot.last().cloned().expect("a row");
+            let mut row = world.lock().stored.last().cloned().expect("a row");
             row.version += 1;
-            world.lock().slot.push(row);
+            world.lock().stored.push(row);
         }
         let input = stepper.perform(call);
         call = stepper.next(input);
@@ -60,9 +60,9 @@ fn a_record_that_never_rests_ends_the_pass() {
 fn the_queue_is_asked_for_what_is_open_and_only_while_it_matters() {
     let world = World::new(2, true);
     let row = record_in(Phase::Committed, 2).encode();
-    world.lock().slot.push(VersionedRow { row, version: 0 });
+    world.lock().stored.push(VersionedRow { row, version: 0 });
     let is_read = |call: &PortCall| {
-        matches!(call, PortCall::Scan { .. } | PortCall::Members { .. } | PortCall::States(_))
+        matches!(call, PortCall::Scan { .. } | PortCall::Replicas { .. } | PortCall::States(_))
     };
     let call = Stepper::new(&world, &intent()).until(PortAnswer::Begin, is_read);
     assert!(reads_tables(&call), "its receipt is stored: {call:?}");
@@ -77,7 +77,7 @@ fn the_queue_is_asked_for_what_is_open_and_only_while_it_matters() {
         refusal: None,
     };
     let completed = Record { phase: Phase::Completed, ..record_in(Phase::DropPending, 2) };
-    world.lock().slot.push(VersionedRow { row: completed.encode(), version: 9 });
+    world.lock().stored.push(VersionedRow { row: completed.encode(), version: 9 });
     let call = stepper.until(sent, is_read);
     assert!(reads_tables(&call), "{call:?}");
     let read = stepper.perform(call);
@@ -89,7 +89,7 @@ fn the_queue_is_asked_for_what_is_open_and_only_while_it_matters() {
 fn what_is_settled_is_neither_read_nor_shown_again() {
     for (phase, end) in [(Phase::Completed, End::Succeeded), (Phase::Abandoned, End::Failed)] {
         let world = World::new(2, true);
-        world.lock().slot.push(VersionedRow { row: record_in(phase, 2).encode(), version: 7 });
+        world.lock().stored.push(VersionedRow { row: record_in(phase, 2).encode(), version: 7 });
         let shown = Intent { witnessed: Some((root(), 7)), ..intent() };
         let report = one(&world, &shown, Memory::default()).expect("no crash");
         assert_eq!((report.end, &world.lock().trace[..]), (end, &["read_all"][..]), "{phase}");
@@ -103,7 +103,8 @@ fn what_is_settled_is_neither_read_nor_shown_again() {
 // proves: D-1, D-2
 #[test]
 fn endpoints_that_reach_other_servers_are_noticed_before_the_dispatch() {
-    let elsewhere = |read: &mut AuthorityRead| (read.rows[1].0, read.facades[1].0) = (server(9), server(9));
+    let elsewhere =
+        |read: &mut AuthorityRead| (read.rows[1].0, read.control_tables[1].0) = (server(9), server(9));
     let missing = |read: &mut AuthorityRead| read.rows.truncate(1);
     for alter in [elsewhere as fn(&mut AuthorityRead), missing] {
         let world = World::new(2, true);
@@ -127,8 +128,8 @@ fn endpoints_that_reach_other_servers_are_noticed_before_the_dispatch() {
 fn what_no_longer_holds_is_released_and_admitted_anew() {
     let world = World::new(2, true);
     Stepper::new(&world, &intent()).until_cas("DISPATCHING");
-    for member in &mut world.lock().members {
-        member.tables.insert(TARGET.into(), ALIEN);
+    for replica in &mut world.lock().replicas {
+        replica.tables.insert(TARGET.into(), ALIEN);
     }
     let report = one(&world, &intent(), Memory::default()).expect("no crash");
     assert_eq!(world.phases(), ["PREPARED", "RELEASED"]);
@@ -179,10 +180,10 @@ impl ControlTable for Altered<'_> {
     }
 }
 
-/// A third member came; a Rebound of the cluster alone is judged.
+/// A third replica came; a Rebound of the cluster alone is judged.
 fn rebound(change: fn(&World), alter: fn(&mut ServerUuid, &mut VersionedRow)) -> Outcome {
     let world = World::new(3, true);
-    let row = FacadeBinding::of(&inventory(2)).encode();
+    let row = ControlTableBinding::of(&inventory(2)).encode();
     world.lock().binding = vec![VersionedRow { row, version: 0 }];
     change(&world);
     let w = Worker::new(&world);
@@ -201,7 +202,7 @@ fn a_binding_is_proved_by_the_exact_read_alone() {
         (|at: &mut ServerUuid, _: &mut VersionedRow| *at = server(9))
             as fn(&mut ServerUuid, &mut VersionedRow),
         |_, row| row.version += 1,
-        |_, row| row.row = FacadeBinding::of(&inventory(2)).encode(),
+        |_, row| row.row = ControlTableBinding::of(&inventory(2)).encode(),
     ] {
         let unproved = rebound(|_| {}, alter);
         let waits = matches!(&unproved, Outcome::Waiting(f, _) if f.code == ErrorCode::CasOutcomeUnknown);
@@ -212,7 +213,7 @@ fn a_binding_is_proved_by_the_exact_read_alone() {
 // proves: J-4, B-1, C-9
 #[test]
 fn trouble_that_says_nothing_of_a_rebound_does_not_refuse_it() {
-    let split = rebound(|world| world.lock().members[2].local = false, |_, _| {});
+    let split = rebound(|world| world.lock().replicas[2].local = false, |_, _| {});
     assert!(matches!(split, Outcome::Waiting(..)), "{split:?}");
     let malformed =
         rebound(|world| world.lock().binding.last_mut().expect("a row").row.payload.push('x'), |_, _| {});

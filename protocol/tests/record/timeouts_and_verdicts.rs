@@ -1,5 +1,5 @@
 //! What a record keeps for those who read it later: the timeout that a statement was sent under, and which verdicts took
-//! effect, whoever holds the slot by now.
+//! effect, whoever holds the record by now.
 #![allow(clippy::panic)]
 
 use crate::support::build::{CANDIDATE, DEADLINES, NEW, REPRINTED, TARGET, intent, intent_of, inventory};
@@ -8,7 +8,7 @@ use crate::support::run::{begin, one, poll};
 use crate::support::verdicts::{
     applied, decide, held_up, make_private, rename_on_cluster, serve_under, served, until_send, verdict,
 };
-use crate::support::world::{MemberSim, World};
+use crate::support::world::{ReplicaSim, World};
 use futures::executor::block_on;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::verdict::Outcome;
@@ -82,12 +82,12 @@ fn a_record_of_before_it_was_kept_is_waited_for_as_the_cluster_says() {
     until_send(&world, &intent(), 1);
     {
         let mut inner = world.lock();
-        let VersionedRow { row, version } = inner.slot.last().expect("a row").clone();
+        let VersionedRow { row, version } = inner.stored.last().expect("a row").clone();
         let mut record = Record::decode(&row).expect("a record");
         record.payload.dispatches[0].timeout_ms = None;
         let row = record.encode();
         assert!(!row.payload.contains("timeoutMs"));
-        inner.slot.push(VersionedRow { row, version: version + 1 });
+        inner.stored.push(VersionedRow { row, version: version + 1 });
     }
     let waited = until(&world, &under(LOWERED), |_, end| end == End::Stalled);
     assert!(waited > LOWERED.visibility_wait_ms() && waited < DEADLINES.visibility_wait_ms(), "{waited}");
@@ -137,11 +137,11 @@ fn a_fence_that_a_later_operation_inherits_keeps_its_timeout() {
     waits_for(&world, &cleared, LOWERED, DEADLINES, "J-3");
 }
 
-/// As [`intent`], by another, newer object with another candidate, which every member has.
+/// As [`intent`], by another, newer object with another candidate, which every replica has.
 fn next_one(world: &World, number: u64) -> Intent {
     let fresh = format!("t__pub_next{number}");
-    for member in &mut world.lock().members {
-        member.tables.insert(fresh.clone(), 10 + number);
+    for replica in &mut world.lock().replicas {
+        replica.tables.insert(fresh.clone(), 10 + number);
     }
     let names = Names::new("c", "db", TARGET, &fresh).expect("good names");
     let mut next = intent_of(&format!("uid-next-{number}"), names);
@@ -180,7 +180,7 @@ fn a_verdict_whose_status_write_was_lost_is_still_applied_when_the_slot_is_taken
     held_up(served(&world, &late), "J-1");
 }
 
-/// H-3: the same operation may take the slot that it was released from.
+/// H-3: the same operation may take the record that it was released from.
 // proves: J-1, J-2, H-3
 #[test]
 fn a_released_operation_that_begins_anew_does_not_forget_what_released_it() {
@@ -200,16 +200,16 @@ fn a_released_operation_that_begins_anew_does_not_forget_what_released_it() {
 #[test]
 fn rebound_and_rebaselined_are_remembered_as_well() {
     let world = World::new(2, true);
-    let row = publication_protocol::authority::control_table::FacadeBinding::of(&inventory(2)).encode();
+    let row = publication_protocol::authority::control_table::ControlTableBinding::of(&inventory(2)).encode();
     world.lock().binding = vec![VersionedRow { row, version: 0 }];
     publishes(&world, &intent());
     let reprinted = NEW + REPRINTED;
-    for member in &mut world.lock().members {
-        member.tables.insert(TARGET.into(), reprinted);
+    for replica in &mut world.lock().replicas {
+        replica.tables.insert(TARGET.into(), reprinted);
     }
     let rebaselined = verdict(&world, Decision::Rebaselined);
     applied(served(&world, &rebaselined));
-    world.lock().members.push(MemberSim::new(3, [(TARGET.to_owned(), reprinted)].into()));
+    world.lock().replicas.push(ReplicaSim::new(3, [(TARGET.to_owned(), reprinted)].into()));
     let rebound = verdict(&world, Decision::Rebound(inventory(3).digest()));
     applied(served(&world, &rebound));
     publishes(&world, &next_one(&world, 1));

@@ -139,9 +139,11 @@ fn double_execution_and_a_removed_entry_end_in_success() {
 fn nothing_is_repaired_while_a_replica_is_away_or_has_another_table_or_dispatch_is_suspended() {
     type Change = fn(&mut Repairer, bool);
     let changes: [Change; 3] = [
-        |it, on| it.servers.world.lock().members[0].up = !on,
+        |it, on| it.servers.world.lock().replicas[0].up = !on,
         |it, on| {
-            _ = it.servers.world.lock().members[1].tables.insert(TARGET.into(), if on { ALIEN } else { OLD });
+            _ = it.servers.world.lock().replicas[1]
+                .tables
+                .insert(TARGET.into(), if on { ALIEN } else { OLD });
         },
         |it, on| it.intent.suspended = on,
     ];
@@ -167,7 +169,7 @@ fn nothing_is_repaired_while_a_replica_is_away_or_has_another_table_or_dispatch_
 fn a_new_table_that_has_changed_blocks_automatic_repair_until_a_verdict_accepts_it() {
     for (inserted, version, code) in [(1, 0, ErrorCode::RowCountMismatch), (0, 1, ErrorCode::CheckNotRun)] {
         let world = World::new(2, true);
-        world.lock().members[1].refuses.insert("publish", 48);
+        world.lock().replicas[1].refuses.insert("publish", 48);
         let mut repairer = Repairer::new(&world, false);
         repairer.terms.checks.list = vec![Check::new("columns".into(), Test::Identical, false)];
         assert_eq!(blocked(&repairer.settle()).0, ErrorCode::PartialTerminal);
@@ -187,18 +189,18 @@ fn a_new_table_that_has_changed_blocks_automatic_repair_until_a_verdict_accepts_
 #[test]
 fn checked_content_is_recognised_under_both_names_and_writers_are_waited_for() {
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("publish", 48);
+    world.lock().replicas[1].refuses.insert("publish", 48);
     let mut repairer = Repairer::new(&world, false);
     repairer.terms.checks.list = vec![Check::new("columns".into(), Test::Identical, false)];
     repairer.settle();
     let mut repairer = automatic(repairer);
-    world.lock().members[1].writing.insert(CANDIDATE.into(), 0);
+    world.lock().replicas[1].writing.insert(CANDIDATE.into(), 0);
     assert_eq!(repairer.pass().report.findings[0].rule, "N-2");
-    world.lock().members[1].calm();
-    world.lock().members[1].unhealthy = true;
+    world.lock().replicas[1].calm();
+    world.lock().replicas[1].unhealthy = true;
     assert_eq!(repairer.pass().report.findings[0].rule, "B-8");
     assert_eq!(world.at(TARGET), [Some(NEW), Some(OLD)]);
-    world.lock().members[1].calm();
+    world.lock().replicas[1].calm();
     succeeds(&mut repairer);
 }
 
@@ -246,7 +248,7 @@ fn nothing_is_concluded_while_a_replica_has_the_name_of_an_exchange() {
 #[test]
 fn a_repaired_publication_retains_its_old_table() {
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("publish", 48);
+    world.lock().replicas[1].refuses.insert("publish", 48);
     let mut repairer = Repairer::new(&world, true);
     repairer.terms.retention = Retention::asked(Some(3_600), None);
     assert_eq!(repairer.settle().report.end, End::Succeeded);

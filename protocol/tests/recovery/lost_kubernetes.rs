@@ -22,7 +22,7 @@ fn object(world: &World, kube: &str, invocation: Option<&str>, automatic: bool) 
 
 fn lost_half_way() -> World {
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("publish", 48);
+    world.lock().replicas[1].refuses.insert("publish", 48);
     assert_eq!(object(&world, "lost", Some("run"), false).settle().report.end, End::Stalled);
     // That is what a GET in the new cluster would say.
     world.lock().owner_gone = Some(true);
@@ -31,8 +31,8 @@ fn lost_half_way() -> World {
 
 /// The owner writes its record.
 fn progress(world: &World) {
-    let last = world.lock().slot.last().cloned().unwrap();
-    world.lock().slot.push(VersionedRow { version: last.version + 1, ..last });
+    let last = world.lock().stored.last().cloned().unwrap();
+    world.lock().stored.push(VersionedRow { version: last.version + 1, ..last });
 }
 
 // proves: Q-1, H-2
@@ -81,7 +81,7 @@ fn a_prepared_record_of_a_lost_cluster_is_taken_once_it_has_stood_still() {
     let (world, mut record) = (World::new(2, true), build::record_in(Phase::Prepared, 2));
     let lost = intent_in("lost", None, names());
     (record.operation, record.payload.owner) = (lost.operation, lost.owner);
-    world.lock().slot.push(VersionedRow { row: record.encode(), version: 0 });
+    world.lock().stored.push(VersionedRow { row: record.encode(), version: 0 });
     world.lock().owner_gone = Some(true);
     let mut again = object(&world, "kube-1", None, false);
     for pause in [SET_STANDSTILL_MS - 1_000, 1_000] {
@@ -103,7 +103,7 @@ fn only_the_same_invocation_is_told_that_it_has_been_published() {
 
         if first.is_some() {
             let report = object(&world, "kube-1", first, false).pass().report;
-            let operation = report.slot.map(|slot| slot.record.operation);
+            let operation = report.stored.map(|stored| stored.record.operation);
             assert_eq!((report.end, operation), (End::Succeeded, Some(lost.intent.operation)));
         }
         let mut other_rows = object(&world, "kube-1", first, false);
@@ -117,7 +117,7 @@ fn only_the_same_invocation_is_told_that_it_has_been_published() {
             for table in [None, Some(ALIEN)] {
                 world
                     .lock()
-                    .members
+                    .replicas
                     .iter_mut()
                     .for_each(|its| its.tables.extend(table.map(|it| (CANDIDATE.into(), it))));
                 let report = other.pass().report;
@@ -125,7 +125,7 @@ fn only_the_same_invocation_is_told_that_it_has_been_published() {
                     (report.end, report.findings[0].code),
                     (End::Stalled, ErrorCode::CandidateNameSpent)
                 );
-                world.lock().members.iter_mut().for_each(|its| _ = its.tables.remove(CANDIDATE));
+                world.lock().replicas.iter_mut().for_each(|its| _ = its.tables.remove(CANDIDATE));
             }
         }
         assert_eq!((world.counts().mutations, world.at(TARGET)), (writes, vec![Some(NEW); 2]));

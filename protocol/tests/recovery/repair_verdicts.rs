@@ -27,7 +27,7 @@ fn refusal(outcome: Outcome) -> String {
 
 fn not_applied(repairer: &Repairer, waits: &Waits) -> Outcome {
     let afresh = repairer.look();
-    let (operation, evidence) = (afresh.slot.record.operation, afresh.digest());
+    let (operation, evidence) = (afresh.stored.record.operation, afresh.digest());
     let verdict = Verdict { uid: "ends".into(), operation, decision: Decision::NotApplied, evidence };
     let (name, ports) = (slot_name(), repairer.verdict_ports());
     block_on(pass(&name, &verdict, DEADLINES, &mut Memory::default(), waits, &ports))
@@ -76,7 +76,7 @@ fn a_reverted_table_can_be_published_again_and_no_late_statement_touches_it() {
         first.settle();
         let home = first.assert_reverted();
         let mut inner = world.lock();
-        inner.members[1].refuses.clear();
+        inner.replicas[1].refuses.clear();
         inner.queue.clear();
         inner.witnesses.clear();
         drop(inner);
@@ -110,11 +110,11 @@ fn a_swap_can_be_reverted_until_its_cleanup_begins() {
     let running = refusal(repairer.apply(&repairer.verdict(Direction::Revert)));
     assert!(running.contains("is unfinished"), "{running}");
     world.lock().execute_all();
-    world.lock().members[0].readonly = true;
+    world.lock().replicas[0].readonly = true;
     repairer.pass();
     assert_eq!(world.phase(), Some(Phase::Committed));
     repairer.order(Direction::Revert);
-    world.lock().members[0].calm();
+    world.lock().replicas[0].calm();
     assert_eq!(repairer.settle().report.end, End::Failed);
     repairer.assert_reverted();
     assert!(refusal(repairer.apply(&repairer.verdict(Direction::Finish))).contains("already ended"));
@@ -131,17 +131,17 @@ fn a_verdict_changes_nothing_on_stale_evidence_a_foreign_table_or_a_silent_repli
     let world = World::new(2, true);
     let repairer = Repairer::half_swapped(&world);
     let (versions, verdict) = (world.phases().len(), repairer.verdict(Direction::Finish));
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     let Outcome::Waiting(silent, _) = repairer.apply(&verdict) else { panic!("it does not wait") };
     assert!(silent.message.contains("h2"), "{silent:?}");
-    world.lock().members[1].up = true;
-    world.lock().members[1].tables.insert(TARGET.into(), ALIEN);
+    world.lock().replicas[1].up = true;
+    world.lock().replicas[1].tables.insert(TARGET.into(), ALIEN);
     assert!(refusal(repairer.apply(&verdict)).contains("the evidence has changed"));
     let foreign = refusal(repairer.apply(&repairer.verdict(Direction::Finish)));
     assert!(foreign.contains("h2") && foreign.contains("neither the old nor the new table"), "{foreign}");
     assert_eq!(world.phases().len(), versions);
 
-    world.lock().members[1].tables.insert(TARGET.into(), OLD);
+    world.lock().replicas[1].tables.insert(TARGET.into(), OLD);
     for _ in 0..2 {
         assert!(matches!(repairer.apply(&verdict), Outcome::Applied(_)));
         assert_eq!(world.phases().len(), versions + 1);
@@ -201,7 +201,7 @@ fn a_record_of_format_1_moves_to_format_2_when_it_is_repaired() {
     let world = World::new(2, true);
     let mut repairer = Repairer::half_swapped(&world);
     let row = build::in_format(1, repairer.record()).encode();
-    world.lock().slot.last_mut().unwrap().row = row;
+    world.lock().stored.last_mut().unwrap().row = row;
     assert_eq!(repairer.record().payload.schema, 1);
     repairer.order(Direction::Finish);
     assert_eq!(repairer.settle().report.end, End::Succeeded);

@@ -52,7 +52,7 @@ fn succeeds(world: &World) {
     assert_eq!((world.phase(), world.at(TARGET)), (Some(Phase::Completed), vec![Some(NEW); 2]));
 }
 
-/// A verdict ends it; then every member serves `target`, and nothing bears the candidate's name.
+/// A verdict ends it; then every replica serves `target`, and nothing bears the candidate's name.
 fn ended(world: &World, decision: Decision, target: u64) {
     let succeeds = decision == Decision::Committed;
     applied(decide(world, decision));
@@ -70,7 +70,7 @@ fn in_flight() -> World {
     world
 }
 
-/// Published on both members; the retire step is bound, and run by nobody yet.
+/// Published on both replicas; the retire step is bound, and run by nobody yet.
 fn retiring() -> World {
     let world = in_flight();
     world.lock().execute_all();
@@ -120,13 +120,13 @@ fn of_another_text() {
     {
         // Bound to what the queue no longer shows.
         let mut inner = world.lock();
-        let row = inner.slot.last_mut().unwrap();
+        let row = inner.stored.last_mut().unwrap();
         let mut record = Record::decode(&row.row).unwrap();
         record.payload.dispatches[0].entry.as_mut().unwrap().query_digest = Digest::of_bytes(b"another");
         row.row = record.encode();
     }
     unknown(&world, "QueryChanged");
-    // Renamed behind the statement, which has run by then: every member has the new table. This person reverts.
+    // Renamed behind the statement, which has run by then: every replica has the new table. This person reverts.
     make_private(&world);
     swap_with_private(&world, 0);
     swap_with_private(&world, 1);
@@ -149,14 +149,14 @@ fn of_a_success_that_moved_nothing() {
     ended(&world, Decision::NotApplied, OLD);
 }
 
-/// Somebody has dropped the old table by hand on one member, while the other had not finished.
+/// Somebody has dropped the old table by hand on one replica, while the other had not finished.
 // way out: OUTCOME_UNKNOWN MemberAhead
 // proves: F, J-2
 #[test]
 fn of_a_member_that_is_ahead() {
     let world = in_flight();
     world.lock().execute(0, 2);
-    world.lock().members[1].tables.remove(CANDIDATE);
+    world.lock().replicas[1].tables.remove(CANDIDATE);
     unknown(&world, "MemberAhead");
     make_private(&world);
     assert_eq!(world.at(TARGET), vec![Some(NEW); 2], "the rename is behind the statement");
@@ -170,7 +170,7 @@ fn of_a_table_that_fits_no_state() {
     let world = in_flight();
     world.lock().execute_all();
     rename_on(&world, 1, TARGET, "aside");
-    world.lock().members[1].tables.insert(TARGET.into(), ALIEN);
+    world.lock().replicas[1].tables.insert(TARGET.into(), ALIEN);
     unknown(&world, "MemberUnknown");
     make_private(&world);
     rename_on(&world, 1, TARGET, "not_ours");
@@ -184,9 +184,9 @@ fn of_a_table_that_fits_no_state() {
 fn of_a_member_that_does_not_answer() {
     let world = in_flight();
     world.lock().execute_all();
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     unknown(&world, "MemberUnobserved");
-    world.lock().members[1].up = true;
+    world.lock().replicas[1].up = true;
     succeeds(&world);
     world.judge();
 }
@@ -213,9 +213,9 @@ fn of_a_queue_that_cannot_be_read() {
 fn of_a_cleanup_that_nothing_proves() {
     let world = retiring();
     world.lock().execute_all();
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     stops(&world, ErrorCode::CleanupBlocked, "MemberUnobserved");
-    world.lock().members[1].up = true;
+    world.lock().replicas[1].up = true;
     succeeds(&world);
     world.judge();
 
@@ -268,10 +268,10 @@ fn of_a_lost_race() {
 #[test]
 fn of_a_keeper_that_does_not_answer() {
     let world = in_flight();
-    world.lock().members.iter_mut().for_each(|member| member.keeper = false);
+    world.lock().replicas.iter_mut().for_each(|replica| replica.keeper = false);
     let report = one(&world, &intent(), Memory::default()).expect("no crash");
     assert_eq!((report.end, report.findings[0].code), (End::Waiting, ErrorCode::AuthorityUnavailable));
-    world.lock().members.iter_mut().for_each(|member| member.keeper = true);
+    world.lock().replicas.iter_mut().for_each(|replica| replica.keeper = true);
     world.lock().execute_all();
     succeeds(&world);
     world.judge();
@@ -282,10 +282,10 @@ fn of_a_keeper_that_does_not_answer() {
 #[test]
 fn of_servers_none_of_which_answers() {
     let world = in_flight();
-    world.lock().members.iter_mut().for_each(|member| member.up = false);
+    world.lock().replicas.iter_mut().for_each(|replica| replica.up = false);
     let report = passes(&world, &intent());
     assert_eq!((report.end, report.findings[0].code), (End::Stalled, ErrorCode::EndpointUnavailable));
-    world.lock().members.iter_mut().for_each(|member| member.up = true);
+    world.lock().replicas.iter_mut().for_each(|replica| replica.up = true);
     world.lock().execute_all();
     succeeds(&world);
     world.judge();
@@ -296,8 +296,8 @@ fn of_servers_none_of_which_answers() {
 #[test]
 fn of_a_slot_that_another_one_holds() {
     let world = in_flight();
-    for member in &mut world.lock().members {
-        member.tables.insert("t__pub_2".into(), 3);
+    for replica in &mut world.lock().replicas {
+        replica.tables.insert("t__pub_2".into(), 3);
     }
     let mut next = intent_of("uid-2", Names::new("c", "db", TARGET, "t__pub_2").unwrap());
     next.owner.created_ms += 1;
@@ -313,10 +313,10 @@ fn of_a_slot_that_another_one_holds() {
 #[test]
 fn of_a_candidate_that_lags() {
     let world = World::new(2, true);
-    world.lock().members[1].unhealthy = true;
+    world.lock().replicas[1].unhealthy = true;
     let report = one(&world, &intent(), Memory::default()).expect("no crash");
     assert_eq!((report.end, report.findings[0].code), (End::Waiting, ErrorCode::CandidateNotConverged));
-    world.lock().members[1].unhealthy = false;
+    world.lock().replicas[1].unhealthy = false;
     succeeds(&world);
     world.judge();
 }
@@ -366,10 +366,10 @@ fn of_a_halted_operator() {
 #[test]
 fn of_what_was_never_dispatched() {
     let world = World::new(2, true);
-    world.lock().members[1].tables.remove(CANDIDATE);
+    world.lock().replicas[1].tables.remove(CANDIDATE);
     let report = passes(&world, &intent());
     assert_eq!((report.end, report.findings[0].code), (End::Stalled, ErrorCode::CandidateInvalid));
     assert_eq!(world.counts().mutations, 0);
-    world.lock().members[1].tables.insert(CANDIDATE.into(), NEW);
+    world.lock().replicas[1].tables.insert(CANDIDATE.into(), NEW);
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
 }

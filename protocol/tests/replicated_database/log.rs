@@ -39,10 +39,10 @@ pub fn replica(n: u32, pointer: u64) -> DatabaseReplica {
 
 /// Healthy replicas with these pointers.
 pub fn database(pointers: &[u64], entries: Vec<LogEntry>) -> DatabaseAnswer {
-    let member = |n| (build::server(n), local(n, "Replicated('/databases/db', '{shard}', '{replica}')"));
+    let server = |n| (build::server(n), local(n, "Replicated('/databases/db', '{shard}', '{replica}')"));
     let replicas = (1..).zip(pointers).map(|(n, pointer)| replica(n, *pointer)).collect();
     DatabaseAnswer {
-        members: (1..=pointers.len() as u32).map(member).collect(),
+        replicas: (1..=pointers.len() as u32).map(server).collect(),
         failures: Vec::new(),
         log: Ok(DatabaseLog { keeper_path: PATH.into(), replicas, entries }),
     }
@@ -124,8 +124,8 @@ fn the_pointer_of_a_replica_that_does_not_follow_the_log_proves_nothing() {
         |answer| log(answer).replicas[1].active = None,
         |answer| log(answer).replicas[1].active = Some(build::server(9).to_string()),
         |answer| log(answer).replicas[1].host_id = "h2:9000:uuid-9".into(),
-        |answer| answer.members[1].1 = local(2, "Replicated('/other', '{shard}', '{replica}')"),
-        |answer| drop(answer.members.pop()),
+        |answer| answer.replicas[1].1 = local(2, "Replicated('/other', '{shard}', '{replica}')"),
+        |answer| drop(answer.replicas.pop()),
     ];
     for (at, change) in changes.into_iter().enumerate() {
         let mut answer = database(&[7, 7], vec![exchange(7, COMMITTED)]);
@@ -193,7 +193,7 @@ fn the_replicas_of_the_database_must_be_those_of_the_cluster() {
         "database: db also has replica 'r3' of shard '01' at h3:9000, which is not in cluster c",
     );
     refused(
-        |answer| answer.members[1].1 = local(2, "Replicated('/other', '{shard}', '{replica}')"),
+        |answer| answer.replicas[1].1 = local(2, "Replicated('/other', '{shard}', '{replica}')"),
         Severity::Block,
         "database: db has the Keeper path /other on h2:9000 (replica 2), not /databases/db",
     );
@@ -241,8 +241,8 @@ fn only_a_replica_that_holds_the_entry_up_is_diagnosed() {
 // proves: P-6
 #[test]
 fn the_log_is_read_at_the_recorded_path_or_else_where_the_replicas_say() {
-    let (mut ask, members) = (DatabaseAsk::new("db", LogEntries::NONE), database(&[1], Vec::new()).members);
-    assert_eq!([ask.path(&[]), ask.path(&members)], [None, Some(PATH)]);
+    let (mut ask, replicas) = (DatabaseAsk::new("db", LogEntries::NONE), database(&[1], Vec::new()).replicas);
+    assert_eq!([ask.path(&[]), ask.path(&replicas)], [None, Some(PATH)]);
     ask.keeper_path = Some("/recorded".into());
-    assert_eq!(ask.path(&members), Some("/recorded"));
+    assert_eq!(ask.path(&replicas), Some("/recorded"));
 }

@@ -19,8 +19,8 @@ use publication_protocol::driver::{Driver, End, Memory, Report, verdict};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries};
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::record::Record;
 use publication_protocol::sql::parse::Statement;
 use publication_protocol::strategy::exchange::classify::Classification;
@@ -63,10 +63,10 @@ impl Servers {
 }
 
 impl FakeCatalog for Servers {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
         let engine = if self.admitted() { self.later_engine } else { "Replicated" };
-        let mut answer = self.worker.members(ask).await;
-        answer.members.iter_mut().for_each(|member| member.database_engine = Some(engine.into()));
+        let mut answer = self.worker.replicas(ask).await;
+        answer.replicas.iter_mut().for_each(|replica| replica.database_engine = Some(engine.into()));
         answer
     }
 
@@ -78,8 +78,8 @@ impl FakeCatalog for Servers {
         let queue = self.worker.world.lock().queue.clone();
         let numbered = || (1..).zip(&queue);
         // The statements of others follow an entry that was trimmed.
-        let pointer = |member: u32| {
-            let applied = numbered().filter(|(_, queued)| queued.codes.get(&member) == Some(&0));
+        let pointer = |replica: u32| {
+            let applied = numbered().filter(|(_, queued)| queued.codes.get(&replica) == Some(&0));
             applied.map(|(at, queued)| 2 * at + u64::from(queued.gone)).max().unwrap_or(1)
         };
         let wanted = |token: &str| match &ask.entries {
@@ -160,7 +160,7 @@ fn a_publication_goes_through_the_log_and_records_its_database() {
             (1, cleanups, cleanups)
         );
         assert_eq!((world.at(TARGET), world.at(CANDIDATE)), (vec![Some(NEW); 2], vec![None; 2]));
-        let row = world.lock().slot.last().unwrap().row.clone();
+        let row = world.lock().stored.last().unwrap().row.clone();
         assert_eq!(Record::decode(&row).unwrap().extension.database.unwrap().keeper_path, PATH);
     }
 }
@@ -169,11 +169,11 @@ fn a_publication_goes_through_the_log_and_records_its_database() {
 #[test]
 fn nothing_is_sent_to_a_database_that_changed_after_admission() {
     let changes: [(Change, &str, Phase); 6] = [
-        (|answer| answer.members[1].0 = build::server(3), "Replicated", Phase::Released),
+        (|answer| answer.replicas[1].0 = build::server(3), "Replicated", Phase::Released),
         (|_| {}, "Atomic", Phase::Released),
         (|answer| log(answer).replicas.push(replica(3, 1)), "Replicated", Phase::Released),
         (
-            |answer| answer.members[0].1 = local(1, "Replicated('/other', '01', 'r1')"),
+            |answer| answer.replicas[0].1 = local(1, "Replicated('/other', '01', 'r1')"),
             "Replicated",
             Phase::Released,
         ),
@@ -192,11 +192,11 @@ fn nothing_is_sent_to_a_database_that_changed_after_admission() {
 fn a_recovering_replica_is_waited_for_although_it_lacks_the_target() {
     let world = half_swapped();
     let recovering = Servers { later: |answer| log(answer).replicas[1].active = None, ..Servers::of(&world) };
-    world.lock().members[1].tables.remove(TARGET);
+    world.lock().replicas[1].tables.remove(TARGET);
     let report = recovering.settle();
     assert_eq!((report.end, report.class), (End::Waiting, Some(Classification::PartialInProgress)));
     assert_eq!(report.findings[0].message, "database: db is starting or recovering on h2:9000 (replica 2)");
-    world.lock().members[1].tables.insert(TARGET.into(), OLD);
+    world.lock().replicas[1].tables.insert(TARGET.into(), OLD);
     catch_up(&world);
     assert_eq!((Servers::of(&world).settle().end, world.publications()), (End::Succeeded, 1));
 }
@@ -255,7 +255,7 @@ fn a_missing_entry_that_no_pointer_has_passed_is_not_found() {
 #[test]
 fn an_uncommitted_entry_has_changed_nothing_and_is_not_sent_again() {
     let world = World::new(2, true);
-    world.lock().members.iter_mut().for_each(|member| member.refuses = [("publish", 60)].into());
+    world.lock().replicas.iter_mut().for_each(|replica| replica.refuses = [("publish", 60)].into());
     let report = Servers::of(&world).settle();
     assert_eq!((report.end, report.class), (End::Stalled, Some(Classification::FailedUnchanged)));
     assert_eq!((world.publications(), world.at(TARGET)), (1, vec![Some(OLD); 2]));

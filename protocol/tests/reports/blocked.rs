@@ -23,11 +23,11 @@ fn only(report: &Report) -> &Finding {
 fn each_member_is_told_with_what_its_statement_came_to() {
     let world = World::new(3, true);
     world.lock().execution = Execution::Manual;
-    world.lock().members[1].refuses.insert("publish", 123);
+    world.lock().replicas[1].refuses.insert("publish", 123);
     let first = pass(&world, Memory::default());
     world.lock().execute(0, 1);
     world.lock().execute(0, 2);
-    world.lock().members[2].tables.insert(TARGET.into(), ALIEN);
+    world.lock().replicas[2].tables.insert(TARGET.into(), ALIEN);
     let report = pass(&world, first.memory);
     let finding = only(&report);
     assert_eq!((report.end, finding.rule), (End::Stalled, "D-5"));
@@ -42,7 +42,7 @@ fn each_member_is_told_with_what_its_statement_came_to() {
 fn a_finding_names_the_rule_that_holds_the_operation() {
     for (action, code, rule) in [("publish", 123, "F"), ("drop", 48, "G-4")] {
         let world = World::new(2, true);
-        world.lock().members[1].refuses.insert(action, code);
+        world.lock().replicas[1].refuses.insert(action, code);
         let report = until_quiet(&world, &intent());
         assert_eq!((report.end, only(&report).rule), (End::Stalled, rule), "{report:?}");
         // One look is enough where no two reads can have seen a statement run in between.
@@ -52,9 +52,9 @@ fn a_finding_names_the_rule_that_holds_the_operation() {
         assert_eq!(looks, 1, "{action}");
     }
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("drop", 48);
+    world.lock().replicas[1].refuses.insert("drop", 48);
     until_quiet(&world, &intent());
-    world.lock().members[0].tables.insert(TARGET.into(), ALIEN);
+    world.lock().replicas[0].tables.insert(TARGET.into(), ALIEN);
     assert_eq!(only(&pass(&world, Memory::default())).rule, "G-2");
 }
 
@@ -65,7 +65,7 @@ fn a_member_that_cannot_be_read_stalls_the_operation_only_after_its_grace() {
     world.lock().execution = Execution::Manual;
     let first = pass(&world, Memory::default());
     world.lock().execute_all();
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     world.lock().tick_ms = 0;
     let mut memory = first.memory;
     let ends = [0, UNOBSERVED_GRACE_MS, 1].map(|ms| {

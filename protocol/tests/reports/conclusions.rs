@@ -36,7 +36,7 @@ fn not_connected(object: &ObjectState, why: Finding) -> Conclusion {
 #[test]
 fn a_deleted_object_without_the_slot_goes_although_nothing_can_be_read() {
     let deleted = object(|o| o.deleted = true);
-    let dispatched = object(|o| (o.deleted, o.holds_slot) = (true, true));
+    let dispatched = object(|o| (o.deleted, o.holds_record) = (true, true));
     for end in [End::Waiting, End::Stalled] {
         let gone = Conclusion::of(&deleted, unread(end));
         assert_eq!(
@@ -83,7 +83,7 @@ fn a_deadline_ends_waiting_although_nothing_can_be_read() {
     for waits in [
         ObjectState::default(),
         // These may have been dispatched: only the record knows.
-        object(|o| (o.deadline_passed, o.holds_slot) = (true, true)),
+        object(|o| (o.deadline_passed, o.holds_record) = (true, true)),
         object(|o| (o.deadline_passed, o.shares_operation) = (true, true)),
     ] {
         let ended = Conclusion::of(&waits, unread(End::Waiting));
@@ -109,7 +109,7 @@ fn the_deadline_says_what_the_object_waited_for_last() {
     let thin = Some(WaitedFor { code: Some(ErrorCode::RowCountMismatch), message: long.clone() });
     let said = format!("{PASSED}; it waited for: ROW_COUNT_MISMATCH: {long}");
     assert_eq!(ended(&|o| o.waits_for = thin.clone()), (said.clone(), thin.clone()));
-    // A later pass, which releases a slot that was left, says the same.
+    // A later pass, which releases a record that was left, says the same.
     assert_eq!(ended(&|o| o.deadline_message = Some(said.clone())), (said.clone(), None));
     let behind = Some(WaitedFor { code: None, message: "shop/a goes first".into() });
     assert_eq!(
@@ -128,14 +128,14 @@ fn only_a_temporary_problem_keeps_an_object_converged() {
     assert!(!not_connected(&ObjectState::default(), silent()).report.converged);
 }
 
-/// After a restart the object may hold the slot that the older one waits for, and so it may after a write that came late.
+/// After a restart the object may hold the record that the older one waits for, and so it may after a write that came late.
 // proves: C-8, C-10, F-2
 #[test]
 fn an_object_in_the_queue_asks_no_server_only_after_it_has_read_the_record() {
     let world = World::new(2, true);
     let behind = Intent { behind: Some("shop/a".into()), ..intent() };
     let mut operator = Operator::default();
-    operator.object.waits_for_slot = true;
+    operator.object.waits_for_record = true;
     let queued = |operator: &Operator, intent: &Intent| {
         operator.tracker.still_queued(&operator.object, intent, world.lock().now).map(|c| c.report.held)
     };

@@ -2,7 +2,7 @@
 #![allow(clippy::panic)]
 
 use crate::support::build::{
-    CANDIDATE, TARGET, admissible, entry_name, intent, inventory, member, random, server,
+    CANDIDATE, TARGET, admissible, entry_name, intent, inventory, random, replica, server,
 };
 use crate::support::facts::{SECOND, judged, one, says};
 use crate::support::run;
@@ -45,10 +45,10 @@ fn a_short_digest_is_how_the_whole_one_begins() {
     assert!(digest.to_string().starts_with(&digest.short()));
 }
 
-fn stuck(members: &[(u32, &[StuckCause])]) -> Stuck {
+fn stuck(replicas: &[(u32, &[StuckCause])]) -> Stuck {
     let waited =
-        |(at, causes): &(u32, &[StuckCause])| Waited { member: member(*at), causes: causes.to_vec() };
-    Stuck { entry: entry_name(7), members: members.iter().map(waited).collect() }
+        |(at, causes): &(u32, &[StuckCause])| Waited { replica: replica(*at), causes: causes.to_vec() };
+    Stuck { entry: entry_name(7), replicas: replicas.iter().map(waited).collect() }
 }
 
 // proves: K13
@@ -56,8 +56,8 @@ fn stuck(members: &[(u32, &[StuckCause])]) -> Stuck {
 fn the_surest_cause_speaks_for_all_and_each_member_for_itself() {
     let two = stuck(&[(1, &[StuckCause::Running]), (2, &[StuckCause::ReadOnly, StuckCause::WorkerStopped])]);
     assert_eq!(two.cause(), Some(&StuckCause::ReadOnly));
-    assert_eq!(two.of(&server(1)), Some(&two.members[0]));
-    assert_eq!(two.of(&server(2)), Some(&two.members[1]));
+    assert_eq!(two.of(&server(1)), Some(&two.replicas[0]));
+    assert_eq!(two.of(&server(2)), Some(&two.replicas[1]));
     assert_eq!(two.of(&server(3)), None);
 }
 
@@ -74,10 +74,10 @@ fn each_cause_is_told_with_its_rule() {
 // proves: K13, K29
 #[test]
 fn three_members_are_named_and_more_are_counted() {
-    let of = |members: u32| {
+    let of = |replicas: u32| {
         let waited: Vec<(u32, &[StuckCause])> =
-            (1..=members).map(|at| (at, &[StuckCause::Running][..])).collect();
-        let unfinished = (1..=members).map(|at| (member(at), EntryState::Active)).collect();
+            (1..=replicas).map(|at| (at, &[StuckCause::Running][..])).collect();
+        let unfinished = (1..=replicas).map(|at| (replica(at), EntryState::Active)).collect();
         let older = Blocking { entry: entry_name(5), here: EntryState::Active, age_s: 60, unfinished };
         (stuck(&waited).message(), older.to_string())
     };
@@ -92,7 +92,7 @@ fn three_members_are_named_and_more_are_counted() {
 // proves: K13
 #[test]
 fn what_explains_itself_needs_no_guess_beside_it() {
-    let (ours, members) = (entry_name(7), inventory(2));
+    let (ours, replicas) = (entry_name(7), inventory(2));
     let row = |entry: u64, state| Backlog {
         entry: entry_name(entry),
         host: "h2".into(),
@@ -102,12 +102,12 @@ fn what_explains_itself_needs_no_guess_beside_it() {
     };
     let causes = |readonly: bool, rows: Option<&[Backlog]>| {
         let mut answer = admissible(2);
-        answer.members[1].health.as_mut().expect("health").readonly = readonly;
+        answer.replicas[1].health.as_mut().expect("health").readonly = readonly;
         let read =
             AuthorityRead { rows: vec![(server(1), None), (server(2), None)], ..AuthorityRead::default() };
         let unfinished = [server(2)].into();
-        let stuck = diagnose(&members, &ours, &unfinished, &signs(&members, &answer, &read), rows);
-        stuck.expect("stuck").members[0].causes.iter().map(StuckCause::as_str).collect::<Vec<_>>()
+        let stuck = diagnose(&replicas, &ours, &unfinished, &signs(&replicas, &answer, &read), rows);
+        stuck.expect("stuck").replicas[0].causes.iter().map(StuckCause::as_str).collect::<Vec<_>>()
     };
     assert_eq!(causes(true, None), ["MemberReadOnly"]);
     for (state, alone) in [
@@ -136,7 +136,7 @@ fn a_dependent_is_told_with_the_table_it_is_on_and_the_word_that_accepts_it() {
         let said = format!("tenant is on {name} and not on {other} on {SECOND}");
         let finding = one(judged(true, &[], |a| {
             let policy = Policy { name: "tenant".into(), table: name.into(), effect: "1".into() };
-            a.members[1].policies.push(policy);
+            a.replicas[1].policies.push(policy);
         }));
         says(&finding, &[&said, "add RowPolicy to accept.dependents of the PublicationCluster"]);
     }

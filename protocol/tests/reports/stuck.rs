@@ -2,7 +2,7 @@
 #![allow(clippy::panic)]
 
 use crate::support::build::{
-    CANDIDATE, NEW, TARGET, admissible, entry_name, intent, inventory, member, server,
+    CANDIDATE, NEW, TARGET, admissible, entry_name, intent, inventory, replica, server,
 };
 use crate::support::run::{one, until_quiet};
 use crate::support::world::{Execution, Fault, World};
@@ -11,10 +11,10 @@ use publication_protocol::driver::diagnose::{Stuck, StuckCause, diagnose, signs}
 use publication_protocol::driver::{End, Memory, Report, Requeue};
 use publication_protocol::observation::backlog::{Backlog, EntryState};
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::strategy::exchange::classify::Classification;
 use publication_protocol::types::code::ErrorCode;
-use publication_protocol::types::limits::{MEMBERS_MAX, STATEMENT_EXPECTED_MS};
+use publication_protocol::types::limits::{REPLICAS_MAX, STATEMENT_EXPECTED_MS};
 use std::collections::BTreeSet;
 
 /// Our entry, in the tests of the judgement alone.
@@ -24,34 +24,34 @@ fn row(number: u64, host: u32, state: EntryState, age_s: u64) -> Backlog {
     Backlog { entry: entry_name(number), host: format!("h{host}"), port: 9000, state, age_s }
 }
 
-fn read(members: u32) -> AuthorityRead {
-    AuthorityRead { rows: (1..=members).map(|at| (server(at), None)).collect(), ..AuthorityRead::default() }
+fn read(replicas: u32) -> AuthorityRead {
+    AuthorityRead { rows: (1..=replicas).map(|at| (server(at), None)).collect(), ..AuthorityRead::default() }
 }
 
-/// Of members 2 and later, in a cluster of `members`, that have not finished.
+/// Of replicas 2 and later, in a cluster of `members`, that have not finished.
 fn judged(
-    members: u32,
-    answer: &MembersAnswer,
+    replicas: u32,
+    answer: &ReplicasAnswer,
     read: &AuthorityRead,
     rows: Option<&[Backlog]>,
 ) -> Option<Stuck> {
-    let inventory = inventory(members);
-    let unfinished: BTreeSet<_> = (2..=members).map(server).collect();
+    let inventory = inventory(replicas);
+    let unfinished: BTreeSet<_> = (2..=replicas).map(server).collect();
     let signs = signs(&inventory, answer, read);
     diagnose(&inventory, &entry_name(OURS), &unfinished, &signs, rows)
 }
 
-/// Causes of member 2 of 2, when the queue has these rows.
+/// Causes of replica 2 of 2, when the queue has these rows.
 fn causes(rows: &[Backlog]) -> Vec<StuckCause> {
     let stuck = judged(2, &admissible(2), &read(2), Some(rows)).expect("somebody is waited for");
-    assert_eq!(stuck.members.len(), 1, "the member that has finished is not named");
-    assert_eq!(stuck.members[0].member, member(2));
-    stuck.members[0].causes.clone()
+    assert_eq!(stuck.replicas.len(), 1, "the member that has finished is not named");
+    assert_eq!(stuck.replicas[0].replica, replica(2));
+    stuck.replicas[0].causes.clone()
 }
 
-fn with_sign(answer: &MembersAnswer, read: &AuthorityRead) -> Vec<StuckCause> {
+fn with_sign(answer: &ReplicasAnswer, read: &AuthorityRead) -> Vec<StuckCause> {
     let rows = [row(OURS, 2, EntryState::Inactive, 20)];
-    judged(2, answer, read, Some(&rows)).expect("stuck").members[0].causes.clone()
+    judged(2, answer, read, Some(&rows)).expect("stuck").replicas[0].causes.clone()
 }
 
 // proves: K13
@@ -83,7 +83,7 @@ fn the_entry_that_comes_first_is_named_with_its_age_and_members() {
     let [StuckCause::OlderEntry(older)] = found.as_slice() else { panic!("{found:?}") };
     // The running one, not the first in line.
     assert_eq!((older.entry.as_str(), older.here), (entry_name(6).as_str(), EntryState::Active));
-    assert_eq!(older.unfinished, [(member(1), EntryState::Inactive), (member(2), EntryState::Active)]);
+    assert_eq!(older.unfinished, [(replica(1), EntryState::Inactive), (replica(2), EntryState::Active)]);
     let said = found[0].what();
     for part in ["query-0000000006", "over 1 h", "replica 1 Inactive", "replica 2 Active"] {
         assert!(said.contains(part), "{part} in {said}");
@@ -108,8 +108,8 @@ fn an_age_moves_in_steps() {
 // proves: K07, B-1
 #[test]
 fn a_host_that_is_not_local_is_named() {
-    let lost = |answer: &mut MembersAnswer, local: &[u32]| {
-        for row in &mut answer.members[1].view {
+    let lost = |answer: &mut ReplicasAnswer, local: &[u32]| {
+        for row in &mut answer.replicas[1].view {
             row.is_local = local.contains(&row.replica);
         }
     };
@@ -123,9 +123,9 @@ fn a_host_that_is_not_local_is_named() {
 // proves: K13, B-2, B-5, B-8
 #[test]
 fn a_member_that_is_not_well_is_named_with_what_it_lacks() {
-    let health = |change: fn(&mut publication_protocol::observation::members::Health)| {
+    let health = |change: fn(&mut publication_protocol::observation::replicas::Health)| {
         let mut answer = admissible(2);
-        change(answer.members[1].health.as_mut().expect("health"));
+        change(answer.replicas[1].health.as_mut().expect("health"));
         with_sign(&answer, &read(2))
     };
     assert_eq!(health(|h| h.readonly = true), [StuckCause::ReadOnly]);
@@ -150,11 +150,11 @@ fn a_member_that_is_not_well_is_named_with_what_it_lacks() {
     denied.failures[0].1 = ReadFailure::AccessDenied;
     assert_eq!(with_sign(&admissible(2), &denied), [StuckCause::WorkerStopped], "a right, not Keeper");
     let mut gone = admissible(2);
-    gone.members.pop();
+    gone.replicas.pop();
     assert_eq!(with_sign(&gone, &half), [StuckCause::Unreachable]);
     // What the queue knows is said beside it.
     let rows = [row(OURS, 2, EntryState::Inactive, 20), row(5, 2, EntryState::Active, 30)];
-    let both = judged(2, &gone, &half, Some(&rows)).expect("stuck").members[0].causes.clone();
+    let both = judged(2, &gone, &half, Some(&rows)).expect("stuck").replicas[0].causes.clone();
     assert!(matches!(both.as_slice(), [StuckCause::Unreachable, StuckCause::OlderEntry(_)]), "{both:?}");
 }
 
@@ -162,24 +162,24 @@ fn a_member_that_is_not_well_is_named_with_what_it_lacks() {
 #[test]
 fn a_queue_that_cannot_be_read_is_said_and_nobody_is_named_who_has_finished() {
     let stuck = judged(2, &admissible(2), &read(2), None).expect("stuck");
-    assert_eq!(stuck.members[0].causes, [StuckCause::Unexplained]);
+    assert_eq!(stuck.replicas[0].causes, [StuckCause::Unexplained]);
     assert_eq!(judged(2, &admissible(2), &read(2), Some(&[row(5, 2, EntryState::Active, 30)])), None);
 }
 
 // proves: K13, K29
 #[test]
 fn what_is_said_is_bounded_and_says_what_to_do() {
-    let members = u32::try_from(MEMBERS_MAX).expect("small");
-    let mut rows: Vec<Backlog> = (2..=members).map(|at| row(OURS, at, EntryState::Inactive, 20)).collect();
-    rows.extend((1..=members).map(|at| row(5, at, EntryState::Inactive, 30)));
-    let stuck = judged(members, &admissible(members), &read(members), Some(&rows)).expect("stuck");
-    assert_eq!(stuck.members.len(), MEMBERS_MAX - 1);
+    let replicas = u32::try_from(REPLICAS_MAX).expect("small");
+    let mut rows: Vec<Backlog> = (2..=replicas).map(|at| row(OURS, at, EntryState::Inactive, 20)).collect();
+    rows.extend((1..=replicas).map(|at| row(5, at, EntryState::Inactive, 30)));
+    let stuck = judged(replicas, &admissible(replicas), &read(replicas), Some(&rows)).expect("stuck");
+    assert_eq!(stuck.replicas.len(), REPLICAS_MAX - 1);
     // As much as a condition takes.
     assert!(stuck.message().len() <= 1_024, "{}", stuck.message().len());
     assert!(
-        stuck.message().contains("waiting for 63 replicas: ") && stuck.message().contains(&member(2).name())
+        stuck.message().contains("waiting for 63 replicas: ") && stuck.message().contains(&replica(2).name())
     );
-    for waited in &stuck.members {
+    for waited in &stuck.replicas {
         assert!(waited.line().len() <= 256, "{}", waited.line());
         assert!(waited.causes.len() <= 3 && waited.line().contains("check what blocks that entry"));
     }
@@ -207,16 +207,16 @@ fn until_told(world: &World, mut memory: Memory) -> (Report, u64) {
     panic!("never told")
 }
 
-/// A statement that member 2 does not finish, with what is the matter in the world.
-fn stuck_with(members: u32, matter: impl Fn(&World)) -> (World, Report) {
-    let world = World::new(members, true);
+/// A statement that replica 2 does not finish, with what is the matter in the world.
+fn stuck_with(replicas: u32, matter: impl Fn(&World)) -> (World, Report) {
+    let world = World::new(replicas, true);
     world.lock().execution = Execution::Manual;
     let mut memory = Memory::default();
     // Up to the dispatch and its first look, with nothing wrong.
     let first = one(&world, &intent(), std::mem::take(&mut memory)).expect("no crash");
     let (begun, at) = (world.counts(), world.lock().now.boot_ms);
     assert_eq!((begun.sends, begun.backlogs, first.stuck), (1, 0, None));
-    for number in (1..=members).filter(|number| *number != 2) {
+    for number in (1..=replicas).filter(|number| *number != 2) {
         world.lock().execute(0, number);
     }
     matter(&world);
@@ -232,20 +232,20 @@ fn stuck_with(members: u32, matter: impl Fn(&World)) -> (World, Report) {
 fn named(report: &Report) -> Vec<(u32, &'static str)> {
     let stuck = report.stuck.as_ref().expect("stuck");
     let cause = |waited: &publication_protocol::driver::diagnose::Waited| {
-        (waited.member.replica, waited.causes.first().expect("a cause").as_str())
+        (waited.replica.number, waited.causes.first().expect("a cause").as_str())
     };
-    stuck.members.iter().map(cause).collect()
+    stuck.replicas.iter().map(cause).collect()
 }
 
-/// It goes on as soon as the member does, from the one statement.
+/// It goes on as soon as the replica does, from the one statement.
 fn resumes(world: &World) {
     world.lock().execution = Execution::AtOnce;
     world.lock().execute_all();
     let report = until_quiet(world, &intent());
     assert_eq!(report.end, End::Succeeded, "{report:?}");
     assert_eq!((world.publications(), world.counts().sends), (1, 3));
-    assert_eq!(world.at(TARGET), vec![Some(NEW); world.lock().members.len()]);
-    assert_eq!(world.at(CANDIDATE), vec![None; world.lock().members.len()]);
+    assert_eq!(world.at(TARGET), vec![Some(NEW); world.lock().replicas.len()]);
+    assert_eq!(world.at(CANDIDATE), vec![None; world.lock().replicas.len()]);
 }
 
 // proves: K13, F
@@ -254,7 +254,7 @@ fn every_cause_is_named_within_15_s_and_nothing_is_sent_again() {
     type Matter = fn(&World);
     let matters: [(&str, Matter, Matter); 6] = [
         ("WorkerStopped", |_| {}, |_| {}),
-        ("StatementRunning", |w| w.lock().members[1].begun = true, |_| {}),
+        ("StatementRunning", |w| w.lock().replicas[1].begun = true, |_| {}),
         (
             "OlderEntry",
             |w| w.lock().foreign = vec![row(0, 2, EntryState::Active, 7_200)],
@@ -262,18 +262,26 @@ fn every_cause_is_named_within_15_s_and_nothing_is_sent_again() {
                 w.lock().foreign.clear();
             },
         ),
-        ("MemberReadOnly", |w| w.lock().members[1].readonly = true, |w| w.lock().members[1].readonly = false),
-        ("KeeperUnreachable", |w| w.lock().members[1].keeper = false, |w| w.lock().members[1].keeper = true),
-        ("MemberUnreachable", |w| w.lock().members[1].up = false, |w| w.lock().members[1].up = true),
+        (
+            "MemberReadOnly",
+            |w| w.lock().replicas[1].readonly = true,
+            |w| w.lock().replicas[1].readonly = false,
+        ),
+        (
+            "KeeperUnreachable",
+            |w| w.lock().replicas[1].keeper = false,
+            |w| w.lock().replicas[1].keeper = true,
+        ),
+        ("MemberUnreachable", |w| w.lock().replicas[1].up = false, |w| w.lock().replicas[1].up = true),
     ];
-    for members in [2, 3] {
+    for replicas in [2, 3] {
         for (cause, matter, ends) in matters {
-            let (world, report) = stuck_with(members, matter);
+            let (world, report) = stuck_with(replicas, matter);
             assert_eq!(named(&report), [(2, cause)]);
             assert_eq!((report.end, report.class), (End::Waiting, Some(Classification::PartialInProgress)));
             assert_eq!(report.findings, [], "waiting is no error");
             let message = report.stuck.expect("stuck").message();
-            assert!(message.contains(&entry_name(1)) && message.contains(&member(2).name()), "{message}");
+            assert!(message.contains(&entry_name(1)) && message.contains(&replica(2).name()), "{message}");
             ends(&world);
             resumes(&world);
         }
@@ -286,18 +294,18 @@ fn a_member_that_no_longer_knows_itself_is_named_at_once() {
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
     let first = one(&world, &intent(), Memory::default()).expect("no crash");
-    world.lock().members[1].local = false;
+    world.lock().replicas[1].local = false;
     let report = one(&world, &intent(), first.memory).expect("no crash");
     let [finding] = report.findings.as_slice() else { panic!("{report:?}") };
     assert_eq!((report.end, finding.code), (End::Stalled, ErrorCode::OutcomeUnknown));
-    let said = format!("{} no longer has exactly its own row as is_local", member(2).name());
+    let said = format!("{} no longer has exactly its own row as is_local", replica(2).name());
     assert!(finding.message.contains(&said), "{finding:?}");
     // A later look says it by cause as well.
     world.advance(STATEMENT_EXPECTED_MS + 1);
     let report = one(&world, &intent(), report.memory).expect("no crash");
     assert_eq!(named(&report), [(1, "WorkerStopped"), (2, "HostNotLocal")]);
     assert_eq!(world.counts().sends, 1);
-    world.lock().members[1].local = true;
+    world.lock().replicas[1].local = true;
     resumes(&world);
 }
 

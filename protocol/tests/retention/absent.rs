@@ -8,12 +8,12 @@ use publication_protocol::receipt::Document;
 use publication_protocol::record::{Direction, Reference};
 use publication_protocol::sql::parse::TableName;
 
-/// The first publication has retained `OLD`, these members are down since, and a rollback is about to begin.
+/// The first publication has retained `OLD`, these replicas are down since, and a rollback is about to begin.
 fn outage(shape: &'static [u32], down: &[usize]) -> (World, Repairer) {
     let (world, first) = (sharded_world(shape, true), build::intent());
     world.lock().watch = Some(Box::new(Unjudged { owners_gone: false }));
     assert_eq!(run(&world, &first, &for_a_day()).end, End::Succeeded);
-    down.iter().for_each(|at| world.lock().members[*at].up = false);
+    down.iter().for_each(|at| world.lock().replicas[*at].up = false);
     // From here on the world judges the rollback as its one publication.
     world.lock().witnesses.clear();
     world.lock().queue.clear();
@@ -27,7 +27,7 @@ fn give_verdict(rollback: &mut Repairer) {
     rollback.terms.excuses.push(Excuse::new("verdict".into(), evidence));
 }
 
-/// The rollback has swapped every member but the last of three.
+/// The rollback has swapped every replica but the last of three.
 fn restored() -> (World, Repairer) {
     let (world, mut rollback) = outage(&[3], &[2]);
     give_verdict(&mut rollback);
@@ -43,7 +43,7 @@ pub fn receipt() -> Document {
 }
 
 fn come_back(world: &World) {
-    world.lock().members.iter_mut().for_each(|member| member.up = true);
+    world.lock().replicas.iter_mut().for_each(|replica| replica.up = true);
     world.lock().execute_all();
 }
 
@@ -83,7 +83,7 @@ fn a_replica_that_has_lost_its_statement_is_repaired_in_either_direction() {
         [(Direction::Finish, End::Succeeded, OLD, NEW), (Direction::Revert, End::Failed, NEW, OLD)]
     {
         let (world, mut rollback) = restored();
-        // The entry is gone, and the member will never run it.
+        // The entry is gone, and the replica will never run it.
         for entry in &mut world.lock().queue {
             (entry.gone, entry.hosts) = (true, Vec::new());
         }
@@ -104,9 +104,9 @@ fn a_verdict_excuses_only_its_own_rollback_and_the_replicas_that_were_absent() {
         assert_eq!(code(&rollback.settle().report), (End::Stalled, Some(ErrorCode::EndpointUnavailable)));
         assert_eq!((record(&world).phase, world.at(TARGET)), (Phase::Completed, vec![Some(NEW); 3]));
     };
-    world.lock().members[1].up = false;
+    world.lock().replicas[1].up = false;
     waits(&mut rollback);
-    world.lock().members[1].up = true;
+    world.lock().replicas[1].up = true;
     rollback.intent = intent("t__pub_other");
     waits(&mut rollback);
     // Nor does the verdict let the same operation publish a candidate.
@@ -148,6 +148,6 @@ fn what_cannot_go_without_a_replica_asks_for_no_verdict() {
     refused((world, rollback), "has references");
     let (world, rollback) = outage(&[3], &[2]);
     world.lock().shards = None;
-    world.lock().members[1].number = 9;
+    world.lock().replicas[1].number = 9;
     refused((world, rollback), "the replicas have changed");
 }

@@ -21,10 +21,10 @@ use publication_protocol::driver::ports::Processes;
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::upkeep::{self, Upkeep};
-use publication_protocol::driver::verdict::SlotName;
+use publication_protocol::driver::verdict::RecordName;
 use publication_protocol::driver::{End, ObjectState, Report, Requeue, Tracker};
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::receipt::{Scene, of, verify};
 use publication_protocol::record::{Extension, Record, Retention, VersionedRow};
 use publication_protocol::sql::parse::{Ddl, Statement};
@@ -81,7 +81,11 @@ pub fn intent(candidate: &str) -> Intent {
 }
 
 pub fn put(world: &World, name: &str, generation: u64) {
-    world.lock().members.iter_mut().for_each(|member| _ = member.tables.insert(name.to_owned(), generation));
+    world
+        .lock()
+        .replicas
+        .iter_mut()
+        .for_each(|replica| _ = replica.tables.insert(name.to_owned(), generation));
 }
 
 /// One pass. Its receipt must hold.
@@ -114,7 +118,7 @@ fn run(world: &World, intent: &Intent, retention: &Retention) -> Report {
 
 fn upkeep_of(wanted: &[&str]) -> upkeep::Request {
     upkeep::Request {
-        slot: SlotName {
+        stored: RecordName {
             root: build::root(),
             cluster: "c".into(),
             database: "db".into(),
@@ -137,7 +141,7 @@ fn keep_up(world: &World, wanted: &[&str]) -> Report {
 }
 
 fn record(world: &World) -> Record {
-    Record::decode(&world.lock().slot.last().expect("a record").row).expect("decodable")
+    Record::decode(&world.lock().stored.last().expect("a record").row).expect("decodable")
 }
 
 fn listed(world: &World) -> Vec<String> {
@@ -145,14 +149,14 @@ fn listed(world: &World) -> Vec<String> {
     record.generations().into_iter().map(|kept| kept.name).collect()
 }
 
-/// Every member has the live generation and exactly these others, each under the name that the record lists.
+/// Every replica has the live generation and exactly these others, each under the name that the record lists.
 #[track_caller]
 fn assert_tables(world: &World, live: u64, retained: &[u64]) {
     let names = listed(world);
     assert_eq!(names.len(), retained.len(), "{names:?}");
     let wanted = names.into_iter().zip(retained.iter().copied()).chain([(TARGET.to_owned(), live)]).collect();
-    for member in &world.lock().members {
-        assert_eq!(member.tables, wanted);
+    for replica in &world.lock().replicas {
+        assert_eq!(replica.tables, wanted);
     }
 }
 
@@ -181,10 +185,10 @@ fn a_retained_table_is_dropped_when_it_is_due_and_not_before() {
 #[test]
 fn a_rename_that_fails_on_one_replica_ends_with_one_name_everywhere() {
     let (world, intent, mut tracker) = (world(), build::intent(), Tracker::default());
-    world.lock().members[1].refuses.insert("retire", 241);
+    world.lock().replicas[1].refuses.insert("retire", 241);
     assert_eq!(pass(&world, &intent, &for_a_day(), &mut tracker).end, End::Waiting);
     assert_eq!(world.at(CANDIDATE), [None, Some(OLD)]);
-    world.lock().members[1].refuses.clear();
+    world.lock().replicas[1].refuses.clear();
     assert_eq!(run(&world, &intent, &for_a_day()).end, End::Succeeded);
     assert_tables(&world, NEW, &[OLD]);
 }
@@ -211,8 +215,8 @@ fn generations_are_inherited_and_the_fifth_pushes_out_the_first() {
 struct Limited(Worker, String);
 
 impl FakeCatalog for Limited {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.0.members(ask).await
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        self.0.replicas(ask).await
     }
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         self.0.preflight(ask).await
@@ -260,10 +264,10 @@ fn a_table_above_the_drop_limit_stays_and_holds_up_nothing() {
 fn an_expiry_takes_no_slot_while_the_drop_would_be_unsafe() {
     type Spoil = fn(&mut Inner, &str);
     let spoils: [(Spoil, ErrorCode); 4] = [
-        (|w, name| _ = w.members[1].tables.insert(name.into(), ALIEN), ErrorCode::UnsafeCleanupIdentity),
-        (|w, _| _ = w.members[1].tables.remove(TARGET), ErrorCode::UnsafeCleanupIdentity),
-        (|w, _| w.members[1].readonly = true, ErrorCode::CleanupBlocked),
-        (|w, _| w.members[1].up = false, ErrorCode::EndpointUnavailable),
+        (|w, name| _ = w.replicas[1].tables.insert(name.into(), ALIEN), ErrorCode::UnsafeCleanupIdentity),
+        (|w, _| _ = w.replicas[1].tables.remove(TARGET), ErrorCode::UnsafeCleanupIdentity),
+        (|w, _| w.replicas[1].readonly = true, ErrorCode::CleanupBlocked),
+        (|w, _| w.replicas[1].up = false, ErrorCode::EndpointUnavailable),
     ];
     for (spoil, wanted) in spoils {
         let (world, operation) = retaining();
@@ -288,9 +292,9 @@ fn an_expiry_does_not_block_on_a_swap_that_began_after_it_read_the_record() {
     while world.counts().slot_reads == reads {
         assert!((&mut pass).now_or_never().is_none());
     }
-    let last = world.lock().slot.last().cloned().expect("a record");
-    world.lock().slot.push(VersionedRow { version: last.version + 1, ..last });
-    world.lock().members[1].tables.remove(TARGET);
+    let last = world.lock().stored.last().cloned().expect("a record");
+    world.lock().stored.push(VersionedRow { version: last.version + 1, ..last });
+    world.lock().replicas[1].tables.remove(TARGET);
     let report =
         std::iter::repeat_with(|| (&mut pass).now_or_never()).flatten().next().expect("an end").report;
     assert_eq!((code(&report), report.requeue), ((End::Waiting, None), Requeue::Now));
@@ -303,7 +307,7 @@ fn a_table_that_cannot_expire_does_not_keep_the_others() {
     put(&world, "t__pub_3", 3);
     assert_eq!(run(&world, &intent("t__pub_3"), &for_a_day()).end, End::Succeeded);
     let names = listed(&world);
-    world.lock().members[1].tables.insert(names[0].clone(), ALIEN);
+    world.lock().replicas[1].tables.insert(names[0].clone(), ALIEN);
     world.advance(DAY_MS);
     assert_eq!(code(&keep_up(&world, &[])).1, Some(ErrorCode::UnsafeCleanupIdentity));
     assert_eq!((listed(&world), world.at(&names[1])), (names[..1].to_vec(), vec![None; 2]));
@@ -323,7 +327,7 @@ fn a_table_that_was_restored_from_a_backup_is_reported_until_somebody_removes_it
     );
     assert_tables(&world, NEW, &[ALIEN]);
 
-    world.lock().members.iter_mut().for_each(|member| member.tables.clear());
+    world.lock().replicas.iter_mut().for_each(|replica| replica.tables.clear());
     assert_eq!(keep_up(&world, &[]).requeue, Requeue::Never);
     assert_eq!((listed(&world).len(), world.lock().queue.len()), (0, 2));
 }

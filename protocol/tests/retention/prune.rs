@@ -4,7 +4,7 @@ use super::*;
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::leftover::{Leftover, Mention};
-use publication_protocol::admission::preflight::{Definition, MemberFacts};
+use publication_protocol::admission::preflight::{Definition, ReplicaFacts};
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::prune::Pruner;
 use publication_protocol::sql::parse::TableName;
@@ -52,10 +52,10 @@ fn prune(world: &World, table: Leftover, mentions: &[Mention]) -> Result<(), Str
 
 #[track_caller]
 fn assert_kept(world: &World, table: Leftover, mentions: &[Mention], words: &str) {
-    let before = world.lock().slot.len();
+    let before = world.lock().stored.len();
     let why = prune(world, table, mentions).expect_err(words);
     assert!(why.contains(words), "{why}");
-    assert_eq!(world.lock().slot.len(), before, "the record was written");
+    assert_eq!(world.lock().stored.len(), before, "the record was written");
 }
 
 fn mention(table: &str, failed_age_seconds: Option<u64>) -> Mention {
@@ -67,7 +67,7 @@ fn mention(table: &str, failed_age_seconds: Option<u64>) -> Mention {
 fn a_leftover_is_renamed_and_dropped_and_the_record_keeps_what_it_had() {
     let (world, operation) = retaining();
     put(&world, LEFT, LEFT_ID);
-    world.lock().members[0].tables.remove(LEFT);
+    world.lock().replicas[0].tables.remove(LEFT);
     assert_eq!(prune(&world, leftover(LEFT, LEFT_ID), &[]), Ok(()));
     assert_tables(&world, NEW, &[OLD]);
     assert_eq!((world.entries("retire"), world.entries("drop")), (2, 1));
@@ -107,9 +107,9 @@ fn a_target_needs_no_record_and_one_in_format_1_will_do() {
             run(&world, &build::intent(), &Retention::default());
             let mut old = record(&world);
             old.payload.schema = 1;
-            world.lock().slot.last_mut().expect("a record").row = old.encode();
+            world.lock().stored.last_mut().expect("a record").row = old.encode();
         }
-        world.lock().members.iter_mut().for_each(|member| _ = member.tables.remove(CANDIDATE));
+        world.lock().replicas.iter_mut().for_each(|replica| _ = replica.tables.remove(CANDIDATE));
         put(&world, LEFT, LEFT_ID);
         assert_eq!(prune(&world, leftover(LEFT, LEFT_ID), &[]), Ok(()));
         assert_eq!(record(&world).payload.recent.len(), usize::from(published));
@@ -148,16 +148,16 @@ fn a_table_that_somebody_may_want_is_kept() {
 fn a_table_that_the_replicas_do_not_show_as_listed_and_idle_is_kept() {
     type Spoil = fn(&mut Inner);
     let spoils: [(Spoil, &str); 7] = [
-        (|w| _ = w.members[1].tables.insert(LEFT.into(), ALIEN), "not the table that was listed"),
+        (|w| _ = w.replicas[1].tables.insert(LEFT.into(), ALIEN), "not the table that was listed"),
         (
-            |w| w.members.iter_mut().for_each(|m| _ = m.tables.insert(LEFT.into(), ALIEN)),
+            |w| w.replicas.iter_mut().for_each(|m| _ = m.tables.insert(LEFT.into(), ALIEN)),
             "not the table that was listed",
         ),
-        (|w| w.members.iter_mut().for_each(|m| _ = m.tables.remove(LEFT)), "no replica has it"),
-        (|w| _ = w.members[1].writing.insert(LEFT.into(), 0), "still being written"),
-        (|w| _ = w.members[1].tables.remove(TARGET), "is missing"),
-        (|w| w.members[1].readonly = true, "is_readonly"),
-        (|w| w.members[1].up = false, "h2"),
+        (|w| w.replicas.iter_mut().for_each(|m| _ = m.tables.remove(LEFT)), "no replica has it"),
+        (|w| _ = w.replicas[1].writing.insert(LEFT.into(), 0), "still being written"),
+        (|w| _ = w.replicas[1].tables.remove(TARGET), "is missing"),
+        (|w| w.replicas[1].readonly = true, "is_readonly"),
+        (|w| w.replicas[1].up = false, "h2"),
     ];
     for (spoil, words) in spoils {
         let (world, _) = retaining();
@@ -194,20 +194,20 @@ fn a_table_that_the_record_knows_is_kept() {
 fn note_a_new_server(world: &World) {
     let mut inner = world.lock();
     let noted =
-        |members| serde_json::json!({"atMs": inner.now.wall_ms, "inventory": build::inventory(members)});
+        |replicas| serde_json::json!({"atMs": inner.now.wall_ms, "inventory": build::inventory(replicas)});
     let payload = serde_json::json!([noted(1), noted(2)]).to_string();
-    let mut row = inner.slot.last().expect("a record").clone();
+    let mut row = inner.stored.last().expect("a record").clone();
     (row.row.target_key, row.row.payload) = (MEMBERSHIP_KEY.to_owned(), payload);
     inner.others.insert(MEMBERSHIP_KEY.to_owned(), vec![row]);
 }
 
 /// These replicas get the generation under a retired name. Gives the reason if it is kept.
-fn drop_retired(world: &World, generation: u64, members: &[usize]) -> Result<(), String> {
+fn drop_retired(world: &World, generation: u64, replicas: &[usize]) -> Result<(), String> {
     let mut table = leftover(LEFT, generation);
     table.names.candidate = build::RETIRED.to_owned();
-    for (at, member) in world.lock().members.iter_mut().enumerate() {
-        member.tables.remove(build::RETIRED);
-        member.tables.extend(members.contains(&at).then(|| (build::RETIRED.to_owned(), generation)));
+    for (at, replica) in world.lock().replicas.iter_mut().enumerate() {
+        replica.tables.remove(build::RETIRED);
+        replica.tables.extend(replicas.contains(&at).then(|| (build::RETIRED.to_owned(), generation)));
     }
     let worker = Worker::new(world);
     let pruner = pruner(&worker, &worker);
@@ -220,8 +220,8 @@ fn drop_retired(world: &World, generation: u64, members: &[usize]) -> Result<(),
 // proves: X-3
 #[test]
 fn a_retired_table_is_dropped_only_as_a_new_servers_copy_of_an_earlier_table() {
-    let is_kept = |world: &World, generation, members: &[usize], words: &str| {
-        let why = drop_retired(world, generation, members).expect_err(words);
+    let is_kept = |world: &World, generation, replicas: &[usize], words: &str| {
+        let why = drop_retired(world, generation, replicas).expect_err(words);
         assert!(why.contains(words), "{why}");
     };
     let (retains, _) = retaining();
@@ -240,15 +240,15 @@ fn a_retired_table_is_dropped_only_as_a_new_servers_copy_of_an_earlier_table() {
 }
 
 /// The second replica reports something more.
-struct Obstructed(Worker, fn(&mut MemberFacts));
+struct Obstructed(Worker, fn(&mut ReplicaFacts));
 
 impl FakeCatalog for Obstructed {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.0.members(ask).await
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        self.0.replicas(ask).await
     }
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         let mut answer = self.0.preflight(ask).await;
-        self.1(&mut answer.members[1]);
+        self.1(&mut answer.replicas[1]);
         answer
     }
 }
@@ -266,7 +266,7 @@ fn a_table_whose_drop_would_do_damage_or_be_refused_is_kept() {
             format!("CREATE MATERIALIZED VIEW db.other TO db.{LEFT} (a UInt8) AS SELECT a FROM db.b");
         Definition { name: other(), engine: "MaterializedView".into(), create_query }
     }
-    type Spoil = fn(&mut MemberFacts);
+    type Spoil = fn(&mut ReplicaFacts);
     let spoils: [(Spoil, &str); 5] = [
         (|facts| facts.same_path.push(other()), "Keeper path"),
         (|facts| facts.below_target.push(other()), "Keeper path"),

@@ -25,7 +25,7 @@ fn a_rollback_and_its_rollback_copy_and_drop_nothing() {
 #[test]
 fn a_rollback_needs_no_healthy_target_and_no_target_at_all() {
     let (world, first) = retaining();
-    world.lock().members.iter_mut().for_each(|member| _ = member.tables.remove(TARGET));
+    world.lock().replicas.iter_mut().for_each(|replica| _ = replica.tables.remove(TARGET));
     assert_eq!(run(&world, &intent(BACK), &restoring(first)).end, End::Succeeded);
     assert_tables(&world, OLD, &[]);
 }

@@ -11,7 +11,7 @@ use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::set::{SetConclusion, SetTracker, reconcile};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
-use publication_protocol::driver::verdict::SlotName;
+use publication_protocol::driver::verdict::RecordName;
 use publication_protocol::driver::{Conclusion, End, ObjectState, Requeue, Tracker};
 use publication_protocol::receipt::{Document, Scene, SetReceipt, of, verify};
 use publication_protocol::record::{Record, VersionedRow};
@@ -68,7 +68,7 @@ impl Watch for Judge {
                         tables.get(&names.target).map(|now| build::generation(*now)).as_ref() == old
                     };
                     assert!(
-                        !inner.members.iter().any(|m| serves_old(&m.tables)),
+                        !inner.replicas.iter().any(|m| serves_old(&m.tables)),
                         "{from:?} went before {names:?}"
                     );
                 }
@@ -84,7 +84,7 @@ pub fn world() -> World {
     let world = World::new(2, false);
     let mut inner = world.lock();
     inner.watch = Some(Box::new(Judge::default()));
-    inner.members.iter_mut().for_each(|member| member.tables.clear());
+    inner.replicas.iter_mut().for_each(|replica| replica.tables.clear());
     inner.others = TARGETS.map(|target| (intent("", target, 1).key().to_string(), Vec::new())).into();
     drop(inner);
     for (target, old) in TARGETS.into_iter().zip(OLD) {
@@ -95,9 +95,9 @@ pub fn world() -> World {
 }
 
 pub fn put(world: &World, name: &str, generation: Option<u64>) {
-    for member in &mut world.lock().members {
-        member.tables.remove(name);
-        member.tables.extend(generation.map(|generation| (name.to_owned(), generation)));
+    for replica in &mut world.lock().replicas {
+        replica.tables.remove(name);
+        replica.tables.extend(generation.map(|generation| (name.to_owned(), generation)));
     }
 }
 
@@ -133,8 +133,8 @@ pub fn intent(uid: &str, target: &str, suffix: u64) -> Intent {
     )
 }
 
-pub fn slot_name(target: &str) -> SlotName {
-    SlotName { target: target.into(), ..crate::support::verdicts::slot_name() }
+pub fn slot_name(target: &str) -> RecordName {
+    RecordName { target: target.into(), ..crate::support::verdicts::slot_name() }
 }
 
 /// Polls until the future ends; none = a fault has killed its worker.
@@ -313,7 +313,7 @@ pub fn keep_up(world: &World, target: &str) {
     while world.lock().now.wall_ms < until_ms {
         let upkeep = Upkeep::new(Vec::new());
         let request = upkeep::Request {
-            slot: slot_name(target),
+            stored: slot_name(target),
             owner: build::owner(),
             deadlines: DEADLINES,
             retry: false,

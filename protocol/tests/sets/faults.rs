@@ -38,7 +38,7 @@ fn whatever_call_fails_the_set_is_published_as_a_whole() {
                 report.findings
             );
             assert_eq!(
-                (phases(&world), world.lock().members[0].tables.len()),
+                (phases(&world), world.lock().replicas[0].tables.len()),
                 (COMPLETED, 3),
                 "{fault:?} at {call}"
             );

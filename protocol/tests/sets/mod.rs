@@ -36,7 +36,7 @@ fn a_healthy_set_takes_one_pass_and_swaps_everything_before_it_cleans_up() {
     assert!(conclusion.tables.iter().all(|table| table.report.end == End::Succeeded));
     assert_eq!((live(&world), phases(&world)), (NEW, COMPLETED));
     assert_eq!(actions(&world), ["publish", "publish", "publish", "retire", "drop", "retire", "drop"]);
-    assert_eq!(world.lock().members[0].tables.len(), 3);
+    assert_eq!(world.lock().replicas[0].tables.len(), 3);
 
     let counts = world.counts();
     assert_eq!((counts.preflights, counts.witnesses), (3, 1), "each table is admitted once");
@@ -46,7 +46,10 @@ fn a_healthy_set_takes_one_pass_and_swaps_everything_before_it_cleans_up() {
         "two writes more than alone"
     );
     let commit = record(&world, by_key()[0]).unwrap().extension.set.unwrap().commit.unwrap();
-    assert_eq!(commit.slots.iter().map(|slot| slot.target.table.as_str()).collect::<Vec<_>>(), by_key());
+    assert_eq!(
+        commit.records.iter().map(|stored| stored.target.table.as_str()).collect::<Vec<_>>(),
+        by_key()
+    );
     assert_eq!(commit.ending, Some(SetEnding::Cleanup));
 
     assert_eq!(Set::new("set", &TARGETS, 1).pass(&world).unwrap().set.report.end, End::Succeeded);
@@ -98,8 +101,8 @@ fn nothing_is_retired_while_one_statement_is_unfinished() {
     let (world, mut set) = (world(), Set::new("set", &TARGETS, 1));
     world.lock().execution = Execution::Manual;
     assert_eq!(set.pass(&world).unwrap().set.report.end, End::Waiting);
-    for (entry, member) in [(0, 1), (0, 2), (1, 1), (1, 2), (2, 1)] {
-        world.lock().execute(entry, member);
+    for (entry, replica) in [(0, 1), (0, 2), (1, 1), (1, 2), (2, 1)] {
+        world.lock().execute(entry, replica);
     }
     for _ in 0..3 {
         assert_eq!(set.pass(&world).unwrap().set.report.end, End::Waiting);
@@ -120,12 +123,12 @@ fn the_first_record_is_freed_last() {
     let (world, mut set) = (world(), Set::new("set", &TARGETS, 1));
     // Only the last table has an old one to drop, and that fails.
     TARGETS.into_iter().filter(|target| *target != last).for_each(|target| put(&world, target, None));
-    world.lock().members[1].refuses.insert("drop", 359);
+    world.lock().replicas[1].refuses.insert("drop", 359);
     let report = set.run(&world).set.report;
     assert_eq!((report.end, report.findings[0].code), (End::Stalled, ErrorCode::CleanupBlocked));
     assert_eq!(by_key().map(|target| record(&world, target).unwrap().phase.is_final()), [false, true, false]);
 
-    world.lock().members[1].refuses.clear();
+    world.lock().replicas[1].refuses.clear();
     set.tracker.note_verdict();
     assert_eq!((set.run(&world).set.report.end, phases(&world)), (End::Succeeded, COMPLETED), "{first}");
 }

@@ -232,7 +232,7 @@ fn decide(world: &World, target: &str, decision: Decision) -> Outcome {
     let afresh = finish(inspect(&name, DEADLINES, &mut memory, &ports)).unwrap().unwrap().unwrap();
     let verdict = Verdict {
         uid: "v".into(),
-        operation: afresh.slot.record.operation,
+        operation: afresh.stored.record.operation,
         decision,
         evidence: afresh.digest(),
     };
@@ -258,7 +258,7 @@ fn a_verdict_frees_no_single_record_of_a_set() {
     let (world, mut set) = killed_when("set", |world| live(world) != OLD);
     put(&world, "a__pub_1", None);
     assert!(
-        matches!(decide(&world, "a", Decision::Committed), Outcome::Applied(slot) if !slot.record.phase.is_final())
+        matches!(decide(&world, "a", Decision::Committed), Outcome::Applied(stored) if !stored.record.phase.is_final())
     );
     assert_eq!(
         (set.run(&world).set.report.end, live(&world), phases(&world)),

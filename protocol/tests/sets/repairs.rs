@@ -23,7 +23,7 @@ fn revert_by(uid: &str, world: &World, target: &str) -> Outcome {
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
     let afresh = finish(inspect(&name, DEADLINES, &mut memory, &ports)).unwrap().unwrap().unwrap();
     let verdict =
-        RepairVerdict::new(uid.into(), afresh.slot.record.operation, Direction::Revert, afresh.digest());
+        RepairVerdict::new(uid.into(), afresh.stored.record.operation, Direction::Revert, afresh.digest());
     let outcome = finish(pass_repair(&name, &verdict, DEADLINES, &mut memory, &ports)).unwrap();
     if matches!(outcome, Outcome::Applied(_)) {
         assert!(plan(&afresh, Direction::Revert).unwrap().whole_set);
@@ -48,7 +48,7 @@ fn torn(uid: &str) -> (World, Set) {
 #[test]
 fn a_statement_that_fails_on_one_replica_is_finished_without_a_verdict() {
     let (world, mut set) = (world(), Set::new("set", &TARGETS, 1));
-    world.lock().members[1].refuses.insert("publish", 999);
+    world.lock().replicas[1].refuses.insert("publish", 999);
     let report = set.run(&world).set.report;
     assert_eq!(
         (report.end, live(&world), phases(&world)),
@@ -78,7 +78,7 @@ fn a_verdict_on_any_table_reverts_the_whole_set_for_good() {
         assert!(conclusion.tables.iter().all(|table| table.report.end == End::Failed));
         assert!(phases(&world).iter().flatten().all(|phase| phase.is_final()));
         assert!(actions(&world).iter().all(|action| action == "publish"), "nothing is retired");
-        assert_eq!((world.lock().members[0].tables.len(), verify_set(&set.receipt())), (6, vec![]));
+        assert_eq!((world.lock().replicas[0].tables.len(), verify_set(&set.receipt())), (6, vec![]));
 
         let writes = world.counts().mutations;
         assert_eq!(
@@ -92,11 +92,11 @@ fn a_verdict_on_any_table_reverts_the_whole_set_for_good() {
 #[test]
 fn a_revert_that_has_used_its_attempts_goes_on_after_another_verdict() {
     let (world, mut set) = torn("set");
-    world.lock().members[1].refuses.insert("repair", 241);
+    world.lock().replicas[1].refuses.insert("repair", 241);
     revert(&world, "b");
     let report = set.run(&world).set.report;
     assert!(report.findings[0].message.contains("3 attempts"), "{:?}", report.findings);
-    world.lock().members[1].refuses.clear();
+    world.lock().replicas[1].refuses.clear();
     assert_eq!((set.run(&world).set.report.end, world.at("a")[1]), (End::Stalled, Some(NEW[0])));
 
     assert!(matches!(revert_by("again", &world, "a"), Outcome::Applied(_)));

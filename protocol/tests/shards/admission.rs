@@ -7,7 +7,7 @@ use crate::support::shards::{TWO_BY_TWO, alter, sharded, spread_facts};
 use publication_protocol::admission::preflight::{Accepted, PreflightAnswer, Subject};
 use publication_protocol::admission::{Admitted, Terms, admit, inventory};
 use publication_protocol::observation::generation::{GenerationIdentity, TableFact, TableRow, identify};
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
@@ -18,30 +18,30 @@ const SOME: RowExpectation = RowExpectation::Between { min: 1, max: None };
 const THIRD: &str = "h3:9000 (shard 2, replica 1)";
 const FOURTH: &str = "h4:9000 (shard 2, replica 2)";
 
-fn admitted(answer: &MembersAnswer) -> Result<Admitted, Vec<Finding>> {
+fn admitted(answer: &ReplicasAnswer) -> Result<Admitted, Vec<Finding>> {
     admit(&names(), TEN, false, &Terms::default(), answer)
 }
 
 /// The one finding, which has a remedy.
-fn refused(answer: &MembersAnswer, code: ErrorCode, rule: &str, named: &[&str]) {
+fn refused(answer: &ReplicasAnswer, code: ErrorCode, rule: &str, named: &[&str]) {
     let finding = one(admitted(answer).unwrap_err());
     assert_eq!((finding.code, finding.rule, finding.remedy.is_some()), (code, rule, true), "{finding:?}");
     says(&finding, named);
 }
 
-fn group_sizes(answer: &MembersAnswer) -> Vec<usize> {
+fn group_sizes(answer: &ReplicasAnswer) -> Vec<usize> {
     admitted(answer).unwrap().groups().iter().map(Vec::len).collect()
 }
 
-/// One Keeper path on all four members.
-fn everywhere(answer: &mut MembersAnswer, name: &str) {
+/// One Keeper path on all four replicas.
+fn everywhere(answer: &mut ReplicasAnswer, name: &str) {
     alter(answer, &[0, 1, 2, 3], name, |it| it.zookeeper_path = format!("/all/{name}"));
-    for (at, member) in answer.members.iter_mut().enumerate() {
-        if let Some(TableFact::Generation { replica_name, .. }) = member.tables.get_mut(name) {
+    for (at, replica) in answer.replicas.iter_mut().enumerate() {
+        if let Some(TableFact::Generation { replica_name, .. }) = replica.tables.get_mut(name) {
             *replica_name = format!("r{at}");
         }
         if name == CANDIDATE {
-            (member.health, member.count) = (Some(healthy(4)), Some(10));
+            (replica.health, replica.count) = (Some(healthy(4)), Some(10));
         }
     }
 }
@@ -63,7 +63,7 @@ fn a_cluster_has_one_to_64_members_in_any_shards() {
     let shapes: [&[u32]; 7] = [&[1], &[1, 1], TWO_BY_TWO, &[3, 1, 2], &[64], &[1; 64], &[8; 8]];
     for shape in shapes {
         let mut answer = sharded(shape);
-        answer.members.reverse();
+        answer.replicas.reverse();
         let sizes: Vec<usize> = shape.iter().map(|n| *n as usize).collect();
         assert_eq!((group_sizes(&answer), admitted(&answer).unwrap().row_count), (sizes, 10));
     }
@@ -76,16 +76,16 @@ fn a_cluster_has_one_to_64_members_in_any_shards() {
 #[test]
 fn members_are_told_apart_by_shard_and_replica() {
     let mut answer = sharded(TWO_BY_TWO);
-    answer.members.remove(2);
+    answer.replicas.remove(2);
     says(&inventory("c", false, &answer).unwrap_err(), &["3 of 4", THIRD]);
     // The third takes the first one's row, which has the same replica number.
     let mut answer = sharded(TWO_BY_TWO);
-    answer.members[2].view = answer.members[0].view.clone();
+    answer.replicas[2].view = answer.replicas[0].view.clone();
     says(&inventory("c", false, &answer).unwrap_err(), &["h1:9000 (shard 1, replica 1)", THIRD]);
     // Only a shard of several replicas needs internal_replication.
     let off = |shape: &[u32]| {
         let mut answer = sharded(shape);
-        let rows = answer.members.iter_mut().flat_map(|member| &mut member.view);
+        let rows = answer.replicas.iter_mut().flat_map(|replica| &mut replica.view);
         rows.filter(|row| row.shard == 2).for_each(|row| row.internal_replication = Some(false));
         inventory("c", false, &answer)
     };
@@ -127,12 +127,12 @@ fn replicas_are_counted_in_their_group() {
     let bound = admitted(&answer).unwrap();
     assert_eq!(preflight(&bound, |_| {}), []);
     let extra = preflight(&bound, |facts| {
-        let set = &mut facts.members[3].replicas[1];
+        let set = &mut facts.replicas[3].replicas[1];
         set.total = 3;
         set.names.push("r9".into());
     });
     says(&one(extra), &["3 replicas in Keeper, shard 2 has 2", FOURTH, "r9"]);
-    answer.members[2].health.as_mut().unwrap().active_replicas = 1;
+    answer.replicas[2].health.as_mut().unwrap().active_replicas = 1;
     says(&one(admitted(&answer).unwrap_err()), &["active_replicas = 1 of 2", THIRD]);
 }
 
@@ -195,12 +195,12 @@ fn a_plain_table_has_an_identity_without_a_path() {
 #[test]
 fn rows_are_the_sum_over_groups() {
     let mut answer = sharded(TWO_BY_TWO);
-    answer.members[2].count = Some(4);
+    answer.replicas[2].count = Some(4);
     says(
         &one(admitted(&answer).unwrap_err()),
         &["different row counts", &format!("4 on {THIRD}, 5 on {FOURTH}")],
     );
-    answer.members[3].count = Some(4);
+    answer.replicas[3].count = Some(4);
     refused(
         &answer,
         ErrorCode::RowCountMismatch,
@@ -213,7 +213,7 @@ fn rows_are_the_sum_over_groups() {
 #[test]
 fn an_empty_shard_waits_unless_it_is_meant() {
     let mut answer = sharded(TWO_BY_TWO);
-    answer.members[2..].iter_mut().for_each(|member| member.count = Some(0));
+    answer.replicas[2..].iter_mut().for_each(|replica| replica.count = Some(0));
     let mut terms = Terms::default();
     let bound = admit(&names(), SOME, false, &terms, &answer).unwrap();
     let finding = one(preflight(&bound, |_| {}));
@@ -221,7 +221,7 @@ fn an_empty_shard_waits_unless_it_is_meant() {
     says(&finding, &["is empty on", THIRD]);
     assert!(finding.remedy.unwrap().contains("rows.allowEmptyShards"));
     let was_empty =
-        |facts: &mut PreflightAnswer| facts.members[2..].iter_mut().for_each(|m| m.tables[0].bytes = 0);
+        |facts: &mut PreflightAnswer| facts.replicas[2..].iter_mut().for_each(|m| m.tables[0].bytes = 0);
     assert_eq!(preflight(&bound, was_empty), []);
     // `plan` says the same as a pass.
     let seen = Subject::seen(&names(), false, &answer).unwrap();
@@ -229,7 +229,7 @@ fn an_empty_shard_waits_unless_it_is_meant() {
     terms.allow_empty_shards = true;
     let allowed = admit(&names(), SOME, false, &terms, &answer).unwrap();
     assert_eq!((preflight(&allowed, |_| {}), seen.under(SOME, &terms)), (vec![], Subject::of(&allowed)));
-    answer.members.iter_mut().for_each(|member| member.count = Some(0));
+    answer.replicas.iter_mut().for_each(|replica| replica.count = Some(0));
     let nothing = admit(&names(), RowExpectation::Exact(0), false, &Terms::default(), &answer).unwrap();
     assert_eq!(preflight(&nothing, |_| {}), []);
 }
@@ -237,9 +237,9 @@ fn an_empty_shard_waits_unless_it_is_meant() {
 // proves: P-3, B-7
 #[test]
 fn identities_may_differ_but_not_the_path_of_a_shard() {
-    let changed = |members: &[usize], name: &str, change: fn(&mut GenerationIdentity)| {
+    let changed = |replicas: &[usize], name: &str, change: fn(&mut GenerationIdentity)| {
         let mut answer = sharded(TWO_BY_TWO);
-        alter(&mut answer, members, name, change);
+        alter(&mut answer, replicas, name, change);
         answer
     };
     let settings = |it: &mut GenerationIdentity| it.engine_digest = Digest::of_bytes(b"other settings");
@@ -264,13 +264,13 @@ fn a_swap_on_some_shards_is_refused() {
     let mut answer = sharded(TWO_BY_TWO);
     // Created ON CLUSTER: one UUID for each table.
     for name in [TARGET, CANDIDATE] {
-        let uuid = answer.members[0].tables[name].identity().unwrap().uuid.clone();
+        let uuid = answer.replicas[0].tables[name].identity().unwrap().uuid.clone();
         alter(&mut answer, &[1, 2, 3], name, |it| it.uuid = uuid.clone());
     }
     assert!(admitted(&answer).is_ok());
-    for member in &mut answer.members[2..] {
-        let (old, new) = (member.tables[TARGET].clone(), member.tables[CANDIDATE].clone());
-        member.tables.extend([(TARGET.to_owned(), new), (CANDIDATE.to_owned(), old)]);
+    for replica in &mut answer.replicas[2..] {
+        let (old, new) = (replica.tables[TARGET].clone(), replica.tables[CANDIDATE].clone());
+        replica.tables.extend([(TARGET.to_owned(), new), (CANDIDATE.to_owned(), old)]);
     }
     refused(&answer, ErrorCode::TargetInvalid, "P-3", &[THIRD, "only some shards"]);
 }

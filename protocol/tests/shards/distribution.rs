@@ -17,7 +17,7 @@ use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::inventory::Inventory;
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::phase::Phase;
@@ -37,7 +37,7 @@ fn define(layout: &mut Layout, name: &str, columns: &str, engine: &str) {
     layout.tables.insert(name.into(), (format!("uuid of {name}"), create(name, columns, engine)));
 }
 
-/// Two members with weights 1 and 6.
+/// Two replicas with weights 1 and 6.
 fn layouts() -> LayoutAnswer {
     let mut layout = Layout::default();
     define(&mut layout, "all", "`id` Int32", "Distributed('{cluster}', 'db', 't', id)");
@@ -45,20 +45,20 @@ fn layouts() -> LayoutAnswer {
     layout.weights.extend([(1, 1), (2, 6)]);
     layout.macros.insert("cluster".into(), names().cluster);
     let mut answer = LayoutAnswer::default();
-    answer.members.extend([(server(1), layout.clone()), (server(2), layout)]);
+    answer.replicas.extend([(server(1), layout.clone()), (server(2), layout)]);
     answer
 }
 
 fn two_shards() -> Inventory {
     let mut inventory = inventory(2);
-    (inventory.members[1].shard, inventory.members[1].replica) = (2, 1);
+    (inventory.replicas[1].shard, inventory.replicas[1].number) = (2, 1);
     inventory
 }
 
-/// With this change on the second member.
+/// With this change on the second replica.
 fn distribution(change: impl FnOnce(&mut Layout)) -> Result<Distribution, Finding> {
     let mut answer = layouts();
-    change(answer.members.get_mut(&server(2)).expect("second"));
+    change(answer.replicas.get_mut(&server(2)).expect("second"));
     Distribution::of(&names(), &ask(&names(), &terms()).expect("asked"), &two_shards(), &answer)
 }
 
@@ -137,8 +137,8 @@ struct Shards {
 }
 
 impl FakeCatalog for Shards {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.worker.members(ask).await
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        self.worker.replicas(ask).await
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
@@ -149,7 +149,7 @@ impl FakeCatalog for Shards {
         let written = self.layout_reads.fetch_add(1, SeqCst) + 1 >= self.written_at;
         let mut answer = layouts();
         answer
-            .members
+            .replicas
             .values_mut()
             .for_each(|layout| layout.versions.extend([("all".into(), written.into())]));
         answer
@@ -207,7 +207,7 @@ fn a_write_after_the_scan_releases_the_record_and_is_scanned() {
     assert_eq!((world.publications(), world.phase()), (0, Some(Phase::Released)));
 }
 
-/// The findings when the second member has this Distributed table, and the candidate lacks the target's column `b`.
+/// The findings when the second replica has this Distributed table, and the candidate lacks the target's column `b`.
 fn dependents(columns: &str, local: &str, accepted: &[DependentKind]) -> Vec<Finding> {
     let definition = |name: &str, columns: &str, engine: &str, arguments: &str| Definition {
         name: table("db", name),
@@ -215,7 +215,7 @@ fn dependents(columns: &str, local: &str, accepted: &[DependentKind]) -> Vec<Fin
         create_query: create(name, columns, &format!("{engine}{arguments}")),
     };
     judged(true, accepted, |answer| {
-        answer.members[1].definitions = vec![
+        answer.replicas[1].definitions = vec![
             definition(TARGET, "`a` Int8, `b` Int8", "MergeTree", ""),
             definition(CANDIDATE, "`a` Int8, `c` Int8", "MergeTree", ""),
             definition("all", columns, "Distributed", &format!("('main', 'db', '{local}', a)")),

@@ -1,4 +1,4 @@
-//! P-3: each member's own tables in the record, in classification, in verdicts and in receipts.
+//! P-3: each replica's own tables in the record, in classification, in verdicts and in receipts.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use crate::support::build::{CANDIDATE, DEADLINES, NEW, OLD, TARGET, intent, now, server};
@@ -13,11 +13,11 @@ use publication_protocol::admission::{Terms, inventory};
 use publication_protocol::driver::verdict::{Outcome, Ports, inspect};
 use publication_protocol::driver::{End, Memory};
 use publication_protocol::observation::generation::GenerationIdentity;
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::receipt::{Document, Scene, compare, of, verify};
 use publication_protocol::record::Record;
 use publication_protocol::strategy::exchange::classify::Classification;
-use publication_protocol::strategy::exchange::replica::{MemberState, observe};
+use publication_protocol::strategy::exchange::replica::{ReplicaState, observe};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::verdict::{Decision, Inspection, Verdict, judge};
@@ -29,7 +29,7 @@ fn see(world: &World) -> Inspection {
 }
 
 fn verdict(afresh: &Inspection, decision: Decision) -> Verdict {
-    let operation = afresh.slot.record.operation;
+    let operation = afresh.stored.record.operation;
     Verdict { uid: format!("verdict {decision:?}"), operation, decision, evidence: afresh.digest() }
 }
 
@@ -43,15 +43,15 @@ fn judged(afresh: &Inspection, decision: Decision) -> Result<Record, Finding> {
 /// The EXCHANGE has failed on the second shard.
 fn partial() -> World {
     let world = sharded_world(TWO_BY_TWO, true);
-    for member in &mut world.lock().members[2..] {
-        member.refuses.insert("publish", 60);
+    for replica in &mut world.lock().replicas[2..] {
+        replica.refuses.insert("publish", 60);
     }
     assert_eq!(until_quiet(&world, &intent()).class, Some(Classification::PartialTerminal));
     world
 }
 
-fn states(record: &Record, answer: &MembersAnswer) -> Vec<&'static str> {
-    observe(record, answer).0.values().map(MemberState::as_str).collect()
+fn states(record: &Record, answer: &ReplicasAnswer) -> Vec<&'static str> {
+    observe(record, answer).0.values().map(ReplicaState::as_str).collect()
 }
 
 pub fn receipt_of_two_shards() -> (World, Document) {
@@ -75,13 +75,13 @@ fn every_shape_is_published_with_each_members_own_tables() {
         assert!(
             world
                 .lock()
-                .members
+                .replicas
                 .iter()
                 .all(|m| m.tables.values().eq([&NEW]) && m.tables.contains_key(TARGET))
         );
         let afresh = see(&world);
-        assert_eq!(afresh.slot.record.extension.is_empty(), shape == [1]);
-        assert_eq!(afresh.slot.record.groups().len(), shape.len());
+        assert_eq!(afresh.stored.record.extension.is_empty(), shape == [1]);
+        assert_eq!(afresh.stored.record.groups().len(), shape.len());
     }
 }
 
@@ -103,10 +103,10 @@ fn no_fault_at_any_call_swaps_twice_or_drops_wrongly() {
 // proves: P-2, P-3, D-1
 #[test]
 fn the_last_check_looks_at_every_member() {
-    let mut record = Record::decode(&partial().lock().slot[0].row).unwrap();
+    let mut record = Record::decode(&partial().lock().stored[0].row).unwrap();
     record.payload.rows =
         publication_protocol::types::identity::RowExpectation::Between { min: 1, max: None };
-    let changed = |change: &dyn Fn(&mut MembersAnswer)| {
+    let changed = |change: &dyn Fn(&mut ReplicasAnswer)| {
         let mut answer = sharded(TWO_BY_TWO);
         change(&mut answer);
         match revalidate(&record, false, &Terms::default(), &answer) {
@@ -120,22 +120,22 @@ fn the_last_check_looks_at_every_member() {
         let rebuilt = changed(&|answer| alter(answer, &[2, 3], name, |it| it.zookeeper_path.push('x')));
         assert!(rebuilt.starts_with(field), "{rebuilt}");
     }
-    let emptied = changed(&|answer| answer.members[2..].iter_mut().for_each(|m| m.count = Some(0)));
+    let emptied = changed(&|answer| answer.replicas[2..].iter_mut().for_each(|m| m.count = Some(0)));
     assert!(emptied.contains("a shard is empty"), "{emptied}");
-    let extra = changed(&|answer| answer.members[3].health.as_mut().unwrap().total_replicas = 3);
+    let extra = changed(&|answer| answer.replicas[3].health.as_mut().unwrap().total_replicas = 3);
     assert!(extra.contains("3 replicas in Keeper, shard 2 has 2"), "{extra}");
 }
 
 // proves: P-3, F, G-2
 #[test]
 fn another_members_table_is_a_foreign_one() {
-    let Inspection { slot, mut members, .. } = see(&partial());
-    assert_eq!(states(&slot.record, &members), ["Committed", "Committed", "Pending", "Pending"]);
-    members.members[3].tables = members.members[0].tables.clone();
-    assert_eq!(states(&slot.record, &members)[3], "Unknown");
+    let Inspection { stored, mut replicas, .. } = see(&partial());
+    assert_eq!(states(&stored.record, &replicas), ["Committed", "Committed", "Pending", "Pending"]);
+    replicas.replicas[3].tables = replicas.replicas[0].tables.clone();
+    assert_eq!(states(&stored.record, &replicas)[3], "Unknown");
     // The same replica number in another shard is another row.
-    members.members[2].view = members.members[0].view.clone();
-    assert!(observe(&slot.record, &members).1.unwrap().0.contains("(shard 2, replica 1)"));
+    replicas.replicas[2].view = replicas.replicas[0].view.clone();
+    assert!(observe(&stored.record, &replicas).1.unwrap().0.contains("(shard 2, replica 1)"));
 }
 
 // proves: P-3, J-2
@@ -145,13 +145,13 @@ fn a_verdict_needs_every_shard_and_keeps_the_extension() {
         let world = partial();
         make_private(&world);
         let decide = || served(&world, &verdict(&see(&world), decision.clone()));
-        let before = see(&world).slot.record.extension;
-        for member in by_hand {
+        let before = see(&world).stored.record.extension;
+        for replica in by_hand {
             assert!(matches!(decide(), Outcome::Refused(finding) if finding.rule == "J-2"));
-            swap_with_private(&world, member);
+            swap_with_private(&world, replica);
         }
         assert!(matches!(decide(), Outcome::Applied(_)));
-        let after = see(&world).slot.record;
+        let after = see(&world).stored.record;
         assert_eq!((after.phase.is_final(), after.extension), (true, before));
     }
 }
@@ -161,14 +161,14 @@ fn a_verdict_needs_every_shard_and_keeps_the_extension() {
 fn a_new_server_is_bound_to_the_tables_of_its_shard() {
     let rebound = |like: usize| {
         let mut afresh = see(&partial());
-        let tables = afresh.members.members[like].tables.clone();
-        let replaced = &mut afresh.members.members[2];
+        let tables = afresh.replicas.replicas[like].tables.clone();
+        let replaced = &mut afresh.replicas.replicas[2];
         (replaced.server_uuid, replaced.tables) = (server(9), tables);
-        let now = inventory("c", false, &afresh.members).unwrap();
+        let now = inventory("c", false, &afresh.replicas).unwrap();
         afresh.inventory = Ok(now.clone());
         let next = judged(&afresh, Decision::Rebound(now.digest()))?;
-        assert_eq!(next.tables_of(&server(9)), afresh.slot.record.extension.by_member[like]);
-        assert_eq!(next.extension.by_member[..2], afresh.slot.record.extension.by_member[..2]);
+        assert_eq!(next.tables_of(&server(9)), afresh.stored.record.extension.by_replica[like]);
+        assert_eq!(next.extension.by_replica[..2], afresh.stored.record.extension.by_replica[..2]);
         Ok::<_, Finding>(())
     };
     assert_eq!((rebound(2), rebound(3)), (Ok(()), Ok(())));
@@ -181,9 +181,9 @@ fn each_members_tables_are_rebaselined() {
     let mut afresh = see(&partial());
     assert!(judged(&afresh, Decision::Rebaselined).is_err());
     let reprint = |it: &mut GenerationIdentity| it.engine_digest = Digest::of_bytes(b"printed differently");
-    alter(&mut afresh.members, &[2, 3], TARGET, reprint);
+    alter(&mut afresh.replicas, &[2, 3], TARGET, reprint);
     let next = judged(&afresh, Decision::Rebaselined).unwrap();
-    assert_eq!(states(&next, &afresh.members), ["Committed", "Committed", "Pending", "Pending"]);
+    assert_eq!(states(&next, &afresh.replicas), ["Committed", "Committed", "Pending", "Pending"]);
 }
 
 // proves: P-3, G-5
@@ -192,31 +192,31 @@ fn a_receipt_shows_and_covers_each_members_tables() {
     let (world, receipt) = receipt_of_two_shards();
     let afresh = see(&world);
     assert_eq!(
-        (verify(&receipt), afresh.slot.record.payload.receipt),
+        (verify(&receipt), afresh.stored.record.payload.receipt),
         (vec![], Some(receipt.account_digest))
     );
     assert_eq!(Document::parse(&receipt.to_json()).as_ref(), Ok(&receipt));
-    for (seen, member) in receipt.observed.as_ref().unwrap().members.iter().zip(&afresh.members.members) {
-        assert_eq!(seen.after.as_ref().unwrap().digest, member.tables[TARGET].identity().unwrap().digest());
+    for (seen, replica) in receipt.observed.as_ref().unwrap().replicas.iter().zip(&afresh.replicas.replicas) {
+        assert_eq!(seen.after.as_ref().unwrap().digest, replica.tables[TARGET].identity().unwrap().digest());
     }
     let flaws = |receipt: &Document| Vec::from_iter(verify(receipt).iter().map(|flaw| flaw.name));
-    let live = |receipt: &Document, members: &MembersAnswer| {
-        let live = compare(receipt, Some(&afresh.slot), members);
+    let live = |receipt: &Document, replicas: &ReplicasAnswer| {
+        let live = compare(receipt, Some(&afresh.stored), replicas);
         Vec::from_iter(live.contradicted.iter().chain(&live.drifted).map(ToString::to_string)).join("; ")
     };
-    assert_eq!(live(&receipt, &afresh.members), "");
-    let mut moved = afresh.members.clone();
-    moved.members[3].tables = moved.members[0].tables.clone();
+    assert_eq!(live(&receipt, &afresh.replicas), "");
+    let mut moved = afresh.replicas.clone();
+    moved.replicas[3].tables = moved.replicas[0].tables.clone();
     assert!(live(&receipt, &moved).starts_with("IdentityDrift: h4:9000 (shard 2, replica 2)"));
 
     let mut changed = receipt.clone();
-    changed.extension.by_member.swap(2, 3);
+    changed.extension.by_replica.swap(2, 3);
     assert!(flaws(&changed).contains(&"AccountDigestMismatch"));
     let resealed = changed.sealed();
     assert!(flaws(&resealed).contains(&"IdentityContradicted"));
-    assert!(live(&resealed, &afresh.members).starts_with("RecordDiffers"));
+    assert!(live(&resealed, &afresh.replicas).starts_with("RecordDiffers"));
     let mut short = receipt.clone();
-    short.extension.by_member.pop();
+    short.extension.by_replica.pop();
     assert!(flaws(&short.sealed()).contains(&"IdentitiesMissing"));
 }
 
@@ -224,11 +224,11 @@ fn a_receipt_shows_and_covers_each_members_tables() {
 #[test]
 fn a_waiting_object_keeps_looking_at_the_member_whose_tables_it_remembers() {
     let world = sharded_world(TWO_BY_TWO, true);
-    let old_of = |at: usize| sharded(TWO_BY_TWO).members[at].tables[TARGET].identity().unwrap().uuid.clone();
+    let old_of = |at: usize| sharded(TWO_BY_TWO).replicas[at].tables[TARGET].identity().unwrap().uuid.clone();
     let mut waiting = intent();
     (waiting.suspended, waiting.replaces) = (true, Some(old_of(2)));
     let seen = |world: &World| Operator::default().pass(world, &waiting).report.target.map(|it| it.uuid);
     assert_eq!(seen(&world), Some(old_of(2)));
-    world.lock().members[2].up = false;
+    world.lock().replicas[2].up = false;
     assert_eq!(seen(&world), None);
 }

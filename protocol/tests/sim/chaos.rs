@@ -1,4 +1,4 @@
-//! What comes from outside while the operator works: authors, members, Keeper, the platform, people at a member.
+//! What comes from outside while the operator works: authors, replicas, Keeper, the platform, people at a replica.
 
 use crate::sim::hands::{Hand, Object, Stage};
 use crate::sim::judge::Operation;
@@ -37,11 +37,11 @@ impl Simulation {
         }
     }
 
-    /// A new generation on every member.
+    /// A new generation on every replica.
     fn build(&mut self, name: &str) -> u64 {
         self.generations += 1;
-        for member in &mut self.world.lock().members {
-            member.tables.insert(name.to_owned(), self.generations);
+        for replica in &mut self.world.lock().replicas {
+            replica.tables.insert(name.to_owned(), self.generations);
         }
         self.generations
     }
@@ -52,7 +52,7 @@ impl Simulation {
         let name = &self.targets[target];
         let candidate = format!("{name}__pub_{}", pick(&mut self.rng, &["a", "b", "c"]));
         let found: Vec<Option<u64>> =
-            self.world.lock().members.iter().map(|m| m.tables.get(&candidate).copied()).collect();
+            self.world.lock().replicas.iter().map(|m| m.tables.get(&candidate).copied()).collect();
         let key = self.key(target);
         let fenced = self.judged(|ghost| {
             ghost.last.get(&key).is_some_and(|r| r.fences().iter().any(|f| f.name == candidate))
@@ -114,9 +114,9 @@ impl Simulation {
             return self.publish(target);
         }
         let object = self.rng.random_range(0..self.objects.len());
-        let member = self.rng.random_range(0..self.queues.len());
+        let replica = self.rng.random_range(0..self.queues.len());
         let roll = self.rng.random_range(0..14);
-        self.note(|| format!("event {roll} target {target} object {object} member {member}"));
+        self.note(|| format!("event {roll} target {target} object {object} member {replica}"));
         match roll {
             0 => self.ask_to_delete(object),
             1 if self.rng.random_bool(0.3) => self.remove(object),
@@ -126,7 +126,7 @@ impl Simulation {
                 let hand = self.rng.random_range(0..self.objects[object].hands.len());
                 self.objects[object].hands[hand].stopping.set(true);
             }
-            5..=8 => self.member(member, roll),
+            5..=8 => self.replica(replica, roll),
             9 => self.retention(),
             10 => self.by_hand(target),
             11..=13 => self.people[target].call(self.world.lock().now.boot_ms),
@@ -136,13 +136,13 @@ impl Simulation {
 
     /// Nothing goes on but time: what was down comes back, mostly.
     pub fn recover(&mut self) {
-        for member in &mut self.world.lock().members {
+        for replica in &mut self.world.lock().replicas {
             if self.rng.random_bool(0.3) {
-                (member.up, member.lag) = (true, 0);
+                (replica.up, replica.lag) = (true, 0);
             }
             if self.rng.random_bool(0.1) {
-                member.refuses.clear();
-                member.calm();
+                replica.refuses.clear();
+                replica.calm();
             }
         }
     }
@@ -154,29 +154,29 @@ impl Simulation {
         }
     }
 
-    fn member(&mut self, member: usize, roll: u32) {
+    fn replica(&mut self, replica: usize, roll: u32) {
         let code = pick(&mut self.rng, &[60, 159, 341]);
         let action = pick(&mut self.rng, &["publish", "retire", "drop"]);
         let lag = self.rng.random_range(0..3);
         let now = self.world.lock().now.boot_ms;
-        let member = &mut self.world.lock().members[member];
+        let replica = &mut self.world.lock().replicas[replica];
         match roll {
             // Up more often than down.
-            5 => member.up = false,
+            5 => replica.up = false,
             6 => {
-                member.up = true;
-                member.refuses.clear();
-                member.calm();
+                replica.up = true;
+                replica.refuses.clear();
+                replica.calm();
             }
-            7 => member.lag = lag,
+            7 => replica.lag = lag,
             // A load holds back the publishing statement, a read-only table the retire step too; a queue holds back no cleanup.
             _ if lag == 0 && action == "publish" => {
-                member.writing = member.tables.keys().map(|table| (table.clone(), now)).collect();
+                replica.writing = replica.tables.keys().map(|table| (table.clone(), now)).collect();
             }
-            _ if lag == 0 && action == "retire" => member.readonly ^= true,
-            _ if lag == 0 => member.unhealthy ^= true,
+            _ if lag == 0 && action == "retire" => replica.readonly ^= true,
+            _ if lag == 0 => replica.unhealthy ^= true,
             _ => {
-                member.refuses.insert(action, code);
+                replica.refuses.insert(action, code);
             }
         }
     }
@@ -191,7 +191,7 @@ impl Simulation {
         }
     }
 
-    /// F-2: an entry that is terminal everywhere left members mixed; a person finishes or reverts them under the own
+    /// F-2: an entry that is terminal everywhere left replicas mixed; a person finishes or reverts them under the own
     /// names, all at once.
     fn by_hand(&mut self, target: usize) {
         let key = self.key(target);
@@ -215,23 +215,23 @@ impl Simulation {
         };
         let (pending, committed) =
             ((Some(old), Some(operation.desired)), (Some(operation.desired), Some(old)));
-        let states: Vec<_> = inner.members.iter().map(|m| pair(&m.tables)).collect();
+        let states: Vec<_> = inner.replicas.iter().map(|m| pair(&m.tables)).collect();
         let mixed = states.contains(&pending) && states.contains(&committed);
-        if !(terminal && mixed && inner.members.iter().all(|m| m.up)) {
+        if !(terminal && mixed && inner.replicas.iter().all(|m| m.up)) {
             return;
         }
         *self.stats.reached.entry("by hand".into()).or_default() += 1;
-        for member in &mut inner.members {
-            if pair(&member.tables) == if finish { pending } else { committed } {
+        for replica in &mut inner.replicas {
+            if pair(&replica.tables) == if finish { pending } else { committed } {
                 let (a, b) = if finish { (operation.desired, old) } else { (old, operation.desired) };
-                member.tables.insert(names.target.clone(), a);
-                member.tables.insert(names.candidate.clone(), b);
+                replica.tables.insert(names.target.clone(), a);
+                replica.tables.insert(names.candidate.clone(), b);
             }
         }
     }
 
-    /// Some worker of this target's slot reports that nothing goes on by itself, or nobody is left to report: its
-    /// object is gone, or failed on a stale read that did not show its slot.
+    /// Some worker of this target's record reports that nothing goes on by itself, or nobody is left to report: its
+    /// object is gone, or failed on a stale read that did not show its record.
     pub fn is_stuck(&self, target: usize) -> bool {
         use publication_protocol::driver::End;
         let key = self.key(target);

@@ -1,4 +1,4 @@
-//! The judge: sees rows that Keeper takes, permits, entries, and statements that members run; knows what was built
+//! The judge: sees rows that Keeper takes, permits, entries, and statements that replicas run; knows what was built
 //! and asked for because the simulation did it. Never reads a report.
 
 use crate::sim::mix::{Mix, chance, pick};
@@ -55,7 +55,7 @@ pub struct Ghost {
     pub ended: BTreeSet<String>,
     /// Targets where a server went back on its word (K).
     pub residue: BTreeSet<String>,
-    /// Workers that sent something since they last looked at members.
+    /// Workers that sent something since they last looked at replicas.
     pub sent_since_look: BTreeSet<u32>,
     pub last: BTreeMap<String, Record>,
     dispatched: BTreeMap<String, Dispatched>,
@@ -93,8 +93,8 @@ impl Judge {
 }
 
 impl Watch for Judge {
-    fn fault(&mut self, worker: u32, kind: &'static str, members: usize) -> Option<Fault> {
-        self.lock().strike(worker, kind, members)
+    fn fault(&mut self, worker: u32, kind: &'static str, replicas: usize) -> Option<Fault> {
+        self.lock().strike(worker, kind, replicas)
     }
 
     fn gone(&self, uid: &str) -> bool {
@@ -145,11 +145,11 @@ fn receipted(record: &Record) -> bool {
 }
 
 fn serves(inner: &Inner, target: &str, generation: u64) -> bool {
-    inner.members.iter().all(|m| m.tables.get(target) == Some(&generation))
+    inner.replicas.iter().all(|m| m.tables.get(target) == Some(&generation))
 }
 
 impl Ghost {
-    fn strike(&mut self, worker: u32, kind: &'static str, members: usize) -> Option<Fault> {
+    fn strike(&mut self, worker: u32, kind: &'static str, replicas: usize) -> Option<Fault> {
         if matches!(kind, "scan" | "members") {
             self.sent_since_look.remove(&worker);
         }
@@ -170,7 +170,7 @@ impl Ghost {
         } else if effect && chance(rng, mix.delay) {
             if rng.random() { Fault::Delayed(late_ms(rng)) } else { Fault::CrashDelayed(late_ms(rng)) }
         } else if read && chance(rng, mix.silent) {
-            Fault::Silent(rng.random_range(0..members))
+            Fault::Silent(rng.random_range(0..replicas))
         } else if kind == "scan" && chance(rng, mix.stale) {
             Fault::Stale(rng.random_range(1..20_000))
         } else if kind == "send" && chance(rng, mix.error) {
@@ -253,11 +253,12 @@ impl Ghost {
             if shown.is_none() {
                 return Err("C-14: dispatched before root and version were shown".into());
             }
-            let mut loads = inner.members.iter().filter_map(|m| m.writing.get(&next.payload.names.candidate));
+            let mut loads =
+                inner.replicas.iter().filter_map(|m| m.writing.get(&next.payload.names.candidate));
             if loads.any(|began| Some(began) < self.prepared_at.get(target)) {
                 return Err("N-2: dispatched during a load that began before PREPARED".into());
             }
-            operation.predecessor = inner.members[0].tables.get(target).copied();
+            operation.predecessor = inner.replicas[0].tables.get(target).copied();
         } else if !(operation.receipted || receipted(next)) {
             return Err("G-1: cleanup without a stored receipt of the publication".into());
         } else if !residue && !serves(inner, target, operation.desired) {
@@ -321,8 +322,8 @@ impl Ghost {
     fn runs(&mut self, inner: &Inner, number: u32, token: &str, ddl: &Ddl) -> Result<(), String> {
         let Some(dispatch) = self.dispatched.get(token) else { return Ok(()) };
         let operation = self.operations.get(&dispatch.operation).ok_or("a statement of nobody")?;
-        let member = inner.members.iter().find(|m| m.number == number).ok_or("no such member")?;
-        let at = |name: &str| member.tables.get(name).copied();
+        let replica = inner.replicas.iter().find(|m| m.number == number).ok_or("no such member")?;
+        let at = |name: &str| replica.tables.get(name).copied();
         let residue = self.residue.contains(&operation.target);
         let (old, new) = (operation.predecessor, Some(operation.desired));
         let right = match ddl {
@@ -358,6 +359,6 @@ impl Ghost {
         if right {
             return Ok(());
         }
-        Err(format!("{ddl:?} of {operation:?} hits {:?} on h{number}", member.tables))
+        Err(format!("{ddl:?} of {operation:?} hits {:?} on h{number}", replica.tables))
     }
 }

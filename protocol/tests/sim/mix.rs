@@ -17,7 +17,7 @@ pub struct Mix {
     pub cut: u32,
     /// A worker stopped for long, at a poll.
     pub pause: u32,
-    /// A statement that a member needs long for, at its execution.
+    /// A statement that a replica needs long for, at its execution.
     pub slow: u32,
     /// A server that dies between effect and mark, or whose last effect is undone by a power loss, at an execution.
     pub twice: u32,

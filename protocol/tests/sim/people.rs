@@ -1,4 +1,4 @@
-//! A person with verdicts (J), as docs/operations/recovery.md says: names made private ON CLUSTER, members finished or reverted
+//! A person with verdicts (J), as docs/operations/recovery.md says: names made private ON CLUSTER, replicas finished or reverted
 //! under private names, then the verdict; through the same ports, with the same faults.
 
 use crate::sim::chaos::DEADLINES;
@@ -7,7 +7,7 @@ use crate::support::build::root;
 use crate::support::ports::Worker;
 use futures::task::noop_waker;
 use publication_protocol::driver::verdict::Waits;
-use publication_protocol::driver::verdict::{Outcome, Ports, SlotName, inspect, pass};
+use publication_protocol::driver::verdict::{Outcome, Ports, RecordName, inspect, pass};
 use publication_protocol::driver::{Memory, Requeue};
 use publication_protocol::record::Record;
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
@@ -75,7 +75,7 @@ fn table(name: &str) -> TableName {
 
 async fn serve(
     worker: Worker,
-    name: SlotName,
+    name: RecordName,
     mut memory: Memory,
     wanted: (Digest, Decision),
     verdict: Option<Verdict>,
@@ -108,7 +108,7 @@ impl Simulation {
                     let inner = self.world.lock();
                     let everywhere =
                         |e: &crate::support::world::Entry| e.gone || e.codes.len() == e.hosts.len();
-                    inner.queue[entries.clone()].iter().all(everywhere) && inner.members.iter().all(|m| m.up)
+                    inner.queue[entries.clone()].iter().all(everywhere) && inner.replicas.iter().all(|m| m.up)
                 };
                 if through {
                     self.decide(at);
@@ -138,7 +138,7 @@ impl Simulation {
         self.judged(|ghost| ghost.last.get(&key).cloned())
     }
 
-    /// What the slot needs of a person, if anything.
+    /// What the record needs of a person, if anything.
     fn consider(&mut self, at: usize) {
         self.people[at].wake = None;
         let Some(record) = self.slot_of(at) else { return };
@@ -159,7 +159,7 @@ impl Simulation {
         let mut inner = self.world.lock();
         let first = inner.queue.len();
         for name in names.iter().filter(|n| **n != record.payload.names.target) {
-            if inner.members.iter().any(|m| m.tables.contains_key(name)) {
+            if inner.replicas.iter().any(|m| m.tables.contains_key(name)) {
                 let person = &mut self.people[at];
                 person.serial += 1;
                 let to = format!("mine{at}_{}", person.serial);
@@ -171,7 +171,7 @@ impl Simulation {
         self.people[at].wake = Some(inner.now.boot_ms);
     }
 
-    /// All names are private: finishes or reverts members, and says which it was.
+    /// All names are private: finishes or reverts replicas, and says which it was.
     fn decide(&mut self, at: usize) {
         let Some(record) = self.slot_of(at).filter(|r| !r.phase.is_final()) else {
             return self.people[at].leave();
@@ -184,24 +184,24 @@ impl Simulation {
         let decision = {
             let mut inner = self.world.lock();
             let target = operation.target.as_str();
-            let all_new = inner.members.iter().all(|m| m.tables.get(target) == Some(&new));
+            let all_new = inner.replicas.iter().all(|m| m.tables.get(target) == Some(&new));
             let revertible =
-                inner.members.iter().all(|m| old.is_none_or(|old| m.tables.values().any(|g| *g == old)));
+                inner.replicas.iter().all(|m| old.is_none_or(|old| m.tables.values().any(|g| *g == old)));
             let finish = all_new || !revertible || coin;
             let serial = &mut self.people[at].serial;
-            for member in &mut inner.members {
+            for replica in &mut inner.replicas {
                 let wanted = if finish { Some(new) } else { old };
-                if member.tables.get(target).copied() == wanted {
+                if replica.tables.get(target).copied() == wanted {
                     continue;
                 }
-                if let Some(other) = member.tables.remove(target) {
+                if let Some(other) = replica.tables.remove(target) {
                     *serial += 1;
-                    member.tables.insert(format!("mine{at}_{serial}"), other);
+                    replica.tables.insert(format!("mine{at}_{serial}"), other);
                 }
-                let name = member.tables.iter().find(|(_, g)| Some(**g) == wanted).map(|(n, _)| n.clone());
+                let name = replica.tables.iter().find(|(_, g)| Some(**g) == wanted).map(|(n, _)| n.clone());
                 if let (Some(name), Some(wanted)) = (name, wanted) {
-                    member.tables.remove(&name);
-                    member.tables.insert(target.to_owned(), wanted);
+                    replica.tables.remove(&name);
+                    replica.tables.insert(target.to_owned(), wanted);
                 }
             }
             if finish { Decision::Committed } else { Decision::NotApplied }
@@ -219,7 +219,7 @@ impl Simulation {
     fn serve_verdict(&mut self, at: usize) {
         self.workers += 1;
         let worker = Worker::simulated(&self.world, self.workers);
-        let name = SlotName {
+        let name = RecordName {
             root: root(),
             cluster: "c".into(),
             database: "db".into(),
@@ -255,7 +255,7 @@ impl Simulation {
                 let decision = served.verdict.map(|v| v.decision.as_str()).unwrap_or_default();
                 *self.stats.reached.entry(format!("verdict {decision}")).or_default() += 1;
                 person.leave();
-                // Another look: its fences, perhaps. Those who wait for the slot are told.
+                // Another look: its fences, perhaps. Those who wait for the record are told.
                 person.wake = Some(now + 1);
                 self.wake(at);
             }

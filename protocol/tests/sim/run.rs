@@ -27,7 +27,7 @@ pub struct Simulation {
     pub targets: Vec<String>,
     pub objects: Vec<Object>,
     pub people: Vec<Person>,
-    /// By member: its next entry, and when it is ready for it.
+    /// By replica: its next entry, and when it is ready for it.
     pub queues: Vec<(usize, u64)>,
     pub chaos: bool,
     pub planned: usize,
@@ -49,14 +49,14 @@ impl Simulation {
     pub fn new(seed: u64, logs: bool) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let judge = Judge::new(ChaCha8Rng::seed_from_u64(rng.random()), Mix::draw(&mut rng));
-        let members = if chance(&mut rng, 250) { 3 } else { 2 };
-        let world = World::new(members, false);
+        let replicas = if chance(&mut rng, 250) { 3 } else { 2 };
+        let world = World::new(replicas, false);
         {
             let mut inner = world.lock();
             inner.watch = Some(Box::new(judge.clone()));
             inner.execution = Execution::Manual;
             inner.seed = seed.wrapping_mul(1 << 20);
-            inner.members.iter_mut().for_each(|m| m.tables.clear());
+            inner.replicas.iter_mut().for_each(|m| m.tables.clear());
         }
         let targets: Vec<String> = (0..rng.random_range(1..=2)).map(|n| format!("t{n}")).collect();
         let planned = targets.len() * rng.random_range(2..=3);
@@ -67,7 +67,7 @@ impl Simulation {
             people: targets.iter().map(|_| Person::new()).collect(),
             targets,
             objects: Vec::new(),
-            queues: vec![(0, 0); members as usize],
+            queues: vec![(0, 0); replicas as usize],
             chaos: true,
             planned,
             workers: 0,
@@ -152,7 +152,7 @@ impl Simulation {
         {
             let inner = self.world.lock();
             for (m, (entry, ready)) in self.queues.iter().enumerate() {
-                if inner.members[m].up && *entry < inner.queue.len() {
+                if inner.replicas[m].up && *entry < inner.queue.len() {
                     offer(*ready, Act::Run(m));
                 }
             }
@@ -177,7 +177,7 @@ impl Simulation {
         let act = due[self.rng.random_range(0..due.len())];
         match act {
             Act::Turn(object, hand) => self.turn(object, hand),
-            Act::Run(member) => self.execute(member),
+            Act::Run(replica) => self.execute(replica),
             Act::Arrive(at) => {
                 self.note(|| "what was held back arrives".into());
                 self.world.lock().arrive(at);
@@ -191,8 +191,8 @@ impl Simulation {
         }
     }
 
-    /// A member runs its next entry, once, twice, or for nothing.
-    fn execute(&mut self, member: usize) {
+    /// A replica runs its next entry, once, twice, or for nothing.
+    fn execute(&mut self, replica: usize) {
         let now = self.now();
         let (slow, twice, undone) = self.judged(|g| {
             let (rng, mix) = (&mut g.rng, &g.mix);
@@ -203,27 +203,27 @@ impl Simulation {
                 struck && chance(rng, mix.undone),
             )
         });
-        let at = self.queues[member].0;
+        let at = self.queues[replica].0;
         let mut inner = self.world.lock();
-        let number = inner.members[member].number;
+        let number = inner.replicas[replica].number;
         if inner.queue[at].gone {
-            self.queues[member].0 += 1;
+            self.queues[replica].0 += 1;
             return;
         }
-        if slow && self.queues[member].1 + 1_000 < now {
-            self.queues[member].1 = now + self.rng.random_range(1_000..90_000);
+        if slow && self.queues[replica].1 + 1_000 < now {
+            self.queues[replica].1 = now + self.rng.random_range(1_000..90_000);
             return;
         }
         let target = target_of(&inner.queue[at].statement.ddl);
         if twice {
             inner.run(at, number);
-            inner.members[member].up = false;
+            inner.replicas[replica].up = false;
         } else {
             inner.execute(at, number);
-            self.queues[member] = (at + 1, now + self.rng.random_range(0..300));
+            self.queues[replica] = (at + 1, now + self.rng.random_range(0..300));
             if undone && inner.queue[at].codes.get(&number) == Some(&0) {
                 let ddl = inner.queue[at].statement.ddl.clone();
-                undo(&mut inner.members[member].tables, &ddl);
+                undo(&mut inner.replicas[replica].tables, &ddl);
             }
         }
         drop(inner);

@@ -13,11 +13,11 @@ impl Simulation {
     pub fn settle(&mut self) -> Result<(), String> {
         self.chaos = false;
         self.judged(|ghost| ghost.faults = false);
-        for member in &mut self.world.lock().members {
-            member.up = true;
-            member.lag = 0;
-            member.calm();
-            member.refuses.clear();
+        for replica in &mut self.world.lock().replicas {
+            replica.up = true;
+            replica.lag = 0;
+            replica.calm();
+            replica.refuses.clear();
         }
         self.people.iter_mut().for_each(super::people::Person::leave);
         self.objects.iter_mut().for_each(|o| o.intent.suspended = false);
@@ -58,7 +58,7 @@ impl Simulation {
             && self.objects.iter().flat_map(|o| &o.hands).all(rests)
     }
 
-    /// People resolve what failed closed; in the end every slot is final, and nothing that arrives late does harm.
+    /// People resolve what failed closed; in the end every record is final, and nothing that arrives late does harm.
     pub fn resolve(&mut self) -> Result<(), String> {
         const ROUNDS_MAX: u32 = 12;
         for _ in 0..ROUNDS_MAX {
@@ -77,8 +77,8 @@ impl Simulation {
             open.iter().for_each(|target| self.people[*target].leave());
             self.rest()?;
         }
-        let slots: Vec<String> = (0..self.targets.len()).map(|t| self.describe(t)).collect();
-        Err(format!("J: a fail-closed state without an exit: {slots:?}"))
+        let records: Vec<String> = (0..self.targets.len()).map(|t| self.describe(t)).collect();
+        Err(format!("J: a fail-closed state without an exit: {records:?}"))
     }
 
     fn describe(&self, target: usize) -> String {
@@ -105,7 +105,7 @@ impl Simulation {
     }
 }
 
-/// Ended, or declared to wait for a person or for the operation that holds the slot. What a fault could explain is no
+/// Ended, or declared to wait for a person or for the operation that holds the record. What a fault could explain is no
 /// reason any more.
 fn rests(hand: &Hand) -> bool {
     const EXCUSES: [ErrorCode; 8] = [

@@ -27,7 +27,7 @@ impl Status {
     pub fn view(&self, intent: &Intent) -> View {
         let mut object = ObjectState::default();
         (object.deleted, object.deadline_passed) = (intent.deleted, intent.deadline_passed);
-        object.holds_slot = intent.witnessed.is_some() && intent.witnessed != self.released;
+        object.holds_record = intent.witnessed.is_some() && intent.witnessed != self.released;
         View { object, witness: intent.witnessed }
     }
 }
@@ -40,8 +40,8 @@ impl Simulation {
             return;
         }
         let (report, status) = (&conclusion.report, &mut self.objects[object].status);
-        let released = report.slot.as_ref().filter(|slot| slot.record.phase == Phase::Released);
-        if released.zip(view.witness).is_some_and(|(slot, (_, shown))| slot.version > shown) {
+        let released = report.stored.as_ref().filter(|stored| stored.record.phase == Phase::Released);
+        if released.zip(view.witness).is_some_and(|(stored, (_, shown))| stored.version > shown) {
             status.released = view.witness;
         }
         let expired = report.findings.first().is_some_and(|f| f.code == ErrorCode::AdmissionDeadline);

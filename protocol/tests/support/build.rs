@@ -2,12 +2,12 @@
 
 use publication_protocol::admission::Terms;
 use publication_protocol::authority::Now;
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::observation::generation::{GenerationIdentity, TableFact};
-use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
-use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer};
+use publication_protocol::observation::inventory::{ClusterRow, Inventory, Replica};
 use publication_protocol::observation::queue::{Binding, ExceptionText, QueueRow, Receipt};
+use publication_protocol::observation::replicas::{Health, ReplicaAnswer, ReplicasAnswer};
 use publication_protocol::record::{Dispatch, Extension, Owner, Payload, Record, SCHEMA_VERSION};
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::types::canonical::{Canonical, Digest};
@@ -36,16 +36,16 @@ pub fn server(n: u32) -> ServerUuid {
     ServerUuid::parse(&format!("00000000-0000-0000-0000-{n:012}")).expect("a UUID")
 }
 
-pub fn member(n: u32) -> Member {
-    Member { shard: 1, replica: n, host: format!("h{n}"), port: 9000, server_uuid: server(n) }
+pub fn replica(n: u32) -> Replica {
+    Replica { shard: 1, number: n, host: format!("h{n}"), port: 9000, server_uuid: server(n) }
 }
 
-pub fn inventory(members: u32) -> Inventory {
-    Inventory { cluster: "c".into(), members: (1..=members).map(member).collect() }
+pub fn inventory(replicas: u32) -> Inventory {
+    Inventory { cluster: "c".into(), replicas: (1..=replicas).map(replica).collect() }
 }
 
-pub fn view(members: u32, local: u32) -> Vec<ClusterRow> {
-    (1..=members)
+pub fn view(replicas: u32, local: u32) -> Vec<ClusterRow> {
+    (1..=replicas)
         .map(|n| ClusterRow {
             shard: 1,
             replica: n,
@@ -74,7 +74,7 @@ pub fn generation(n: u64) -> GenerationIdentity {
     }
 }
 
-/// A generation as member `at` shows it.
+/// A generation as replica `at` shows it.
 pub fn fact(n: u64, at: u32) -> TableFact {
     TableFact::Generation {
         identity: generation(n),
@@ -145,7 +145,7 @@ pub fn intent_in(kube: &str, invocation: Option<&str>, names: Names) -> Intent {
 }
 
 /// PREPARED by [`intent`], with or without a predecessor.
-pub fn prepared(members: u32, predecessor: bool) -> Record {
+pub fn prepared(replicas: u32, predecessor: bool) -> Record {
     let intent = intent();
     Record {
         operation: intent.operation,
@@ -160,8 +160,8 @@ pub fn prepared(members: u32, predecessor: bool) -> Record {
             rows: intent.rows,
             row_count: 10,
             plan_digest: intent.plan,
-            inventory_digest: inventory(members).digest(),
-            inventory: inventory(members),
+            inventory_digest: inventory(replicas).digest(),
+            inventory: inventory(replicas),
             predecessor: predecessor.then(|| generation(OLD)),
             desired: generation(NEW),
             dispatches: Vec::new(),
@@ -204,20 +204,20 @@ pub fn in_format(schema: u32, mut record: Record) -> Record {
     record
 }
 
-pub fn binding_in_format(schema: u32, members: u32) -> FacadeBinding {
-    FacadeBinding { schema, ..FacadeBinding::of(&inventory(members)) }
+pub fn binding_in_format(schema: u32, replicas: u32) -> ControlTableBinding {
+    ControlTableBinding { schema, ..ControlTableBinding::of(&inventory(replicas)) }
 }
 
 pub const RETIRED: &str = "t__retired_0000000000000001";
 
 /// A consistent record in any phase: one publication, then as many cleanup dispatches as the phase needs;
 /// every dispatch but the last has its receipt.
-pub fn record_in(phase: Phase, members: u32) -> Record {
+pub fn record_in(phase: Phase, replicas: u32) -> Record {
     let publish =
-        || dispatched(prepared(members, true), Phase::Dispatching, Action::Publish, CANDIDATE, Some(TARGET));
+        || dispatched(prepared(replicas, true), Phase::Dispatching, Action::Publish, CANDIDATE, Some(TARGET));
     let retire = || dispatched(account(publish()), phase, Action::Retire, CANDIDATE, Some(RETIRED));
     let mut record = match phase {
-        Phase::Prepared | Phase::Released => prepared(members, true),
+        Phase::Prepared | Phase::Released => prepared(replicas, true),
         Phase::Dispatching | Phase::InProgress => publish(),
         Phase::Committed | Phase::Abandoned => account(publish()),
         Phase::RetireDispatching | Phase::RetirePending => retire(),
@@ -232,11 +232,11 @@ pub fn record_in(phase: Phase, members: u32) -> Record {
 
 /// Stores a receipt of success for the last dispatch.
 pub fn account(mut record: Record) -> Record {
-    let members: Vec<ServerUuid> =
-        record.payload.inventory.members.iter().map(|m| m.server_uuid.clone()).collect();
+    let replicas: Vec<ServerUuid> =
+        record.payload.inventory.replicas.iter().map(|m| m.server_uuid.clone()).collect();
     let last = record.payload.dispatches.last_mut().expect("a dispatch");
     last.entry = Some(Binding { entry: entry_name(last.epoch), query_digest: Digest::of_bytes(b"q") });
-    last.receipt = Some(Receipt::of(members.into_iter().map(|s| (s, 0)).collect()));
+    last.receipt = Some(Receipt::of(replicas.into_iter().map(|s| (s, 0)).collect()));
     record
 }
 
@@ -265,7 +265,7 @@ pub fn render(statement: &Statement) -> String {
     format!("{text} ON CLUSTER {}", quote(&statement.cluster))
 }
 
-/// The queue's row of one dispatch on one member: finished with a code, or not finished.
+/// The queue's row of one dispatch on one replica: finished with a code, or not finished.
 pub fn queue_row(record: &Record, dispatch: &Dispatch, at: u32, code: Option<u32>) -> QueueRow {
     QueueRow {
         entry: entry_name(dispatch.epoch),
@@ -284,33 +284,33 @@ pub fn queue_row(record: &Record, dispatch: &Dispatch, at: u32, code: Option<u32
     }
 }
 
-pub fn healthy(members: u32) -> Health {
-    let n = u64::from(members);
+pub fn healthy(replicas: u32) -> Health {
+    let n = u64::from(replicas);
     Health { active_replicas: n, total_replicas: n, log_max_index: 4, log_pointer: 5, ..Health::default() }
 }
 
-/// Member `at` with these generations under these names; every other name is absent.
-pub fn answer(members: u32, at: u32, tables: &[(&str, Option<u64>)]) -> MemberAnswer {
+/// Replica `at` with these generations under these names; every other name is absent.
+pub fn answer(replicas: u32, at: u32, tables: &[(&str, Option<u64>)]) -> ReplicaAnswer {
     let tables: BTreeMap<String, TableFact> = tables
         .iter()
         .map(|(name, n)| ((*name).to_owned(), n.map_or(TableFact::Absent, |n| fact(n, at))))
         .collect();
-    MemberAnswer {
+    ReplicaAnswer {
         server_uuid: server(at),
         server_version: "25.8".into(),
-        view: view(members, at),
+        view: view(replicas, at),
         database_engine: Some("Atomic".into()),
         tables,
-        health: Some(healthy(members)),
+        health: Some(healthy(replicas)),
         count: Some(10),
     }
 }
 
 /// Everybody healthy, before a publication over an existing target.
-pub fn admissible(members: u32) -> MembersAnswer {
+pub fn admissible(replicas: u32) -> ReplicasAnswer {
     let tables = [(TARGET, Some(OLD)), (CANDIDATE, Some(NEW))];
-    MembersAnswer {
-        members: (1..=members).map(|at| answer(members, at, &tables)).collect(),
+    ReplicasAnswer {
+        replicas: (1..=replicas).map(|at| answer(replicas, at, &tables)).collect(),
         failures: vec![],
     }
 }

@@ -7,14 +7,14 @@ use super::world::World;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::checks::{
-    Audit, CheckTerms, Column, ContentAnswer, ContentAsk, Measured, MemberContent, TableContent,
+    Audit, CheckTerms, Column, ContentAnswer, ContentAsk, Measured, ReplicaContent, TableContent,
 };
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{Conclusion, ObjectState, Tracker};
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::record::Approval;
 use publication_protocol::types::canonical::Digest;
 use std::pin::Pin;
@@ -121,8 +121,8 @@ pub trait Content: Sync {
 pub struct Reader<C>(pub Worker, pub C);
 
 impl<C: Content> FakeCatalog for Reader<C> {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.0.members(ask).await
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        self.0.replicas(ask).await
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
@@ -145,14 +145,14 @@ impl Content for Contents {
         *self.reads.lock().expect("no panic while locked") += 1;
         let rows = self.rows().clone();
         let mut answer = ContentAnswer::default();
-        for member in self.world.lock().members.iter().filter(|member| member.up) {
+        for replica in self.world.lock().replicas.iter().filter(|replica| replica.up) {
             let of =
-                |name: &str| member.tables.get(name).map(|uuid| table(*uuid, 10, &[("id", "UInt64", "")]));
-            let mut content = MemberContent::default();
+                |name: &str| replica.tables.get(name).map(|uuid| table(*uuid, 10, &[("id", "UInt64", "")]));
+            let mut content = ReplicaContent::default();
             (content.table, content.target) = (of(CANDIDATE).unwrap_or_default(), of(TARGET));
             (content.keeper_path, content.version) = ("/candidate".into(), rows.version.to_string());
             content.other_tables = rows.other_table.to_string();
-            answer.members.push((build::server(member.number), content));
+            answer.replicas.push((build::server(replica.number), content));
         }
         answer
     }

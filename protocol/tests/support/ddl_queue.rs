@@ -1,4 +1,4 @@
-//! The distributed DDL queue of the world: entries, who has run them, and what running them does to a member's tables.
+//! The distributed DDL queue of the world: entries, who has run them, and what running them does to a replica's tables.
 
 use super::build::{self, NEW, OLD, TARGET};
 use super::world::Inner;
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// When an entry is executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Execution {
-    /// By every member that is up, as soon as it is queued.
+    /// By every replica that is up, as soon as it is queued.
     AtOnce,
     /// Only when the test says so.
     Manual,
@@ -22,7 +22,7 @@ pub struct Entry {
     pub name: String,
     pub token: String,
     pub statement: Statement,
-    /// Members when it was queued.
+    /// Replicas when it was queued.
     pub hosts: Vec<u32>,
     pub codes: BTreeMap<u32, u32>,
     /// Retention removed it from what a scan shows.
@@ -33,7 +33,7 @@ pub struct Entry {
 
 impl Inner {
     pub fn judge_entry(&mut self, token: &str, statement: &Statement) {
-        let authorised = self.slot.iter().any(|row| {
+        let authorised = self.stored.iter().any(|row| {
             let record = Record::decode(&row.row).expect("decodable");
             record.last_dispatch().is_some_and(|d| {
                 d.token.as_str() == token && record.statement(d) == *statement && d.receipt.is_none()
@@ -43,7 +43,7 @@ impl Inner {
             self.violations.push(format!("{statement:?} was sent without a record of its dispatch"));
         }
         if let Ddl::DropIfExists { table } = &statement.ddl {
-            let unproved = self.members.iter().any(|m| m.tables.get(TARGET) != Some(&NEW));
+            let unproved = self.replicas.iter().any(|m| m.tables.get(TARGET) != Some(&NEW));
             if unproved || !table.table.contains("__retired_") {
                 self.violations
                     .push(format!("drop of {} while not everybody serves the new one", table.table));
@@ -57,16 +57,16 @@ impl Inner {
             name: build::entry_name(self.queue.len() as u64 + 1),
             token: token.to_owned(),
             statement: statement.clone(),
-            hosts: self.members.iter().map(|m| m.number).collect(),
+            hosts: self.replicas.iter().map(|m| m.number).collect(),
             codes: BTreeMap::new(),
             gone: self.invisible,
             queued_ms: self.now.boot_ms,
         });
     }
 
-    /// Every member that is up works through the queue, in order.
+    /// Every replica that is up works through the queue, in order.
     pub fn execute_all(&mut self) {
-        let up: Vec<u32> = self.members.iter().filter(|m| m.up).map(|m| m.number).collect();
+        let up: Vec<u32> = self.replicas.iter().filter(|m| m.up).map(|m| m.number).collect();
         for number in up {
             for at in 0..self.queue.len() {
                 self.execute(at, number);
@@ -74,7 +74,7 @@ impl Inner {
         }
     }
 
-    /// One member executes one entry, once.
+    /// One replica executes one entry, once.
     pub fn execute(&mut self, entry: usize, number: u32) {
         let queued = &self.queue[entry];
         if queued.codes.contains_key(&number) || !queued.hosts.contains(&number) {
@@ -91,12 +91,12 @@ impl Inner {
             return self.run_watched(&token, &statement, number);
         }
         let serving: BTreeSet<bool> =
-            self.members.iter().map(|m| m.tables.get(TARGET) == Some(&NEW)).collect();
-        let member = self.members.iter_mut().find(|m| m.number == number).expect("a member");
-        if let Some(code) = member.refusal(&token) {
+            self.replicas.iter().map(|m| m.tables.get(TARGET) == Some(&NEW)).collect();
+        let replica = self.replicas.iter_mut().find(|m| m.number == number).expect("a member");
+        if let Some(code) = replica.refusal(&token) {
             return code;
         }
-        let (code, dropped) = execute_on(&mut member.tables, &statement.ddl);
+        let (code, dropped) = execute_on(&mut replica.tables, &statement.ddl);
         if let Some(generation) = dropped
             && (generation != OLD || serving.contains(&false))
         {
@@ -109,7 +109,7 @@ impl Inner {
     pub fn unfinished(&self) -> Vec<Backlog> {
         let open = |entry: &Entry, number: &u32| !entry.codes.contains_key(number) && !entry.gone;
         let row = |entry: &Entry, number: u32| {
-            let begun = self.members.iter().any(|m| m.number == number && m.begun);
+            let begun = self.replicas.iter().any(|m| m.number == number && m.begun);
             Backlog {
                 entry: entry.name.clone(),
                 host: format!("h{number}"),
@@ -125,12 +125,12 @@ impl Inner {
     }
 
     fn run_watched(&mut self, token: &str, statement: &Statement, number: u32) -> u32 {
-        let at = self.members.iter().position(|m| m.number == number).expect("a member");
-        if let Some(code) = self.members[at].refusal(token) {
+        let at = self.replicas.iter().position(|m| m.number == number).expect("a member");
+        if let Some(code) = self.replicas[at].refusal(token) {
             return code;
         }
         self.watched(|watch, inner| watch.runs(inner, number, token, &statement.ddl));
-        execute_on(&mut self.members[at].tables, &statement.ddl).0
+        execute_on(&mut self.replicas[at].tables, &statement.ddl).0
     }
 
     pub fn rows(&self, tokens: &[&str]) -> Vec<QueueRow> {

@@ -1,10 +1,10 @@
-//! Preflight facts of members with nothing in the way.
+//! Preflight facts of replicas with nothing in the way.
 
 use super::build::{CANDIDATE, OLD, TARGET, admissible, generation, names, server};
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::{
-    Accepted, DependentKind, Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
-    judge,
+    Accepted, DependentKind, Grant, Limits, PreflightAnswer, PreflightAsk, ReplicaFacts, ReplicaSet,
+    TableUse, judge,
 };
 use publication_protocol::admission::{Admitted, admit};
 use publication_protocol::observation::generation::TableFact;
@@ -30,10 +30,10 @@ pub fn granted(access: &str) -> Grant {
     }
 }
 
-/// Member `at` of `members`; the names that are there are the target (if wanted) and the candidate.
-pub fn facts(members: u32, at: u32, target: bool) -> MemberFacts {
+/// Replica `at` of `members`; the names that are there are the target (if wanted) and the candidate.
+pub fn facts(replicas: u32, at: u32, target: bool) -> ReplicaFacts {
     let names = if target { vec![TARGET, CANDIDATE] } else { vec![CANDIDATE] };
-    MemberFacts {
+    ReplicaFacts {
         server_uuid: server(at),
         server_version: "25.8".into(),
         definitions: vec![],
@@ -51,8 +51,8 @@ pub fn facts(members: u32, at: u32, target: bool) -> MemberFacts {
             .map(|name| ReplicaSet {
                 table: (*name).into(),
                 own: format!("r{at}"),
-                total: members.into(),
-                names: (1..=members).map(|n| format!("r{n}")).collect(),
+                total: replicas.into(),
+                names: (1..=replicas).map(|n| format!("r{n}")).collect(),
             })
             .collect(),
         limits: Limits {
@@ -64,11 +64,11 @@ pub fn facts(members: u32, at: u32, target: bool) -> MemberFacts {
     }
 }
 
-pub fn unobstructed(members: u32, target: bool) -> PreflightAnswer {
+pub fn unobstructed(replicas: u32, target: bool) -> PreflightAnswer {
     PreflightAnswer {
-        members: (1..=members).map(|at| facts(members, at, target)).collect(),
+        replicas: (1..=replicas).map(|at| facts(replicas, at, target)).collect(),
         failures: vec![],
-        facade: table("publication", "publication_authority"),
+        control_table: table("publication", "publication_authority"),
         backlog: vec![],
     }
 }
@@ -81,14 +81,14 @@ pub fn is_of_candidate(ask: &PreflightAsk) -> bool {
 fn bound(target: bool) -> Admitted {
     let mut answer = admissible(2);
     if !target {
-        answer.members.iter_mut().for_each(|m| {
+        answer.replicas.iter_mut().for_each(|m| {
             m.tables.insert(TARGET.into(), TableFact::Absent);
         });
     }
     admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer).expect("admitted")
 }
 
-/// What is found of two members once the facts are changed.
+/// What is found of two replicas once the facts are changed.
 pub fn judged(
     target: bool,
     accepted: &[DependentKind],
@@ -116,5 +116,5 @@ pub fn says(finding: &Finding, named: &[&str]) {
     }
 }
 
-/// How the second member is named to people.
+/// How the second replica is named to people.
 pub const SECOND: &str = "h2:9000 (replica 2)";

@@ -9,9 +9,9 @@ use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
 use publication_protocol::driver::ports::{Beside, FirstReads};
 use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::observation::partitions::{PartitionAnswer, PartitionAsk};
 use publication_protocol::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::observation::replication_queue::QueueError;
 use publication_protocol::placement::{CopiesAnswer, CopiesAsk};
 use publication_protocol::sql::parse::TableName;
@@ -19,29 +19,29 @@ use std::future::ready;
 
 /// The methods of the port `Catalog`. `catalog_port!` makes a type that has them into that port.
 pub trait FakeCatalog: Sync {
-    fn members(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send;
+    fn replicas(&self, ask: &ReplicasAsk) -> impl Future<Output = ReplicasAnswer> + Send;
     fn preflight(&self, ask: &PreflightAsk) -> impl Future<Output = PreflightAnswer> + Send;
 
-    fn states(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send {
+    fn states(&self, ask: &ReplicasAsk) -> impl Future<Output = ReplicasAnswer> + Send {
         async {
-            let mut answer = self.members(ask).await;
-            for member in &mut answer.members {
-                member.database_engine = None;
-                member.health.iter_mut().for_each(|health| health.unfinished_mutations = 0);
+            let mut answer = self.replicas(ask).await;
+            for replica in &mut answer.replicas {
+                replica.database_engine = None;
+                replica.health.iter_mut().for_each(|health| health.unfinished_mutations = 0);
             }
             answer
         }
     }
 
-    fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send {
+    fn first_reads(&self, ask: &ReplicasAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send {
         self.reads_in_order(ask, beside)
     }
 
     /// Leaves every read that it may to the driver.
-    fn reads_in_order(&self, ask: &MembersAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send {
+    fn reads_in_order(&self, ask: &ReplicasAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send {
         async {
             let activity = if beside.activity { Some(self.activity().await) } else { None };
-            FirstReads { members: self.members(ask).await, activity, creations: None, preflight: None }
+            FirstReads { replicas: self.replicas(ask).await, activity, creations: None, preflight: None }
         }
     }
 
@@ -109,14 +109,14 @@ macro_rules! catalog_port {
             use publication_protocol::admission::{activity, age, checks, distribution, preflight};
             use publication_protocol::authority::local;
             use publication_protocol::driver::ports;
-            use publication_protocol::observation::{database, members, partitions, rebuild, replication_queue};
+            use publication_protocol::observation::{database, replicas, partitions, rebuild, replication_queue};
             use publication_protocol::{placement, sql};
 
             impl<$($($parameters)*)?> ports::Catalog for $fake {
                 catalog_port! { @forward
-                    members(ask: &members::MembersAsk) -> members::MembersAnswer;
-                    states(ask: &members::MembersAsk) -> members::MembersAnswer;
-                    first_reads(ask: &members::MembersAsk, beside: &ports::Beside) -> ports::FirstReads;
+                    replicas(ask: &replicas::ReplicasAsk) -> replicas::ReplicasAnswer;
+                    states(ask: &replicas::ReplicasAsk) -> replicas::ReplicasAnswer;
+                    first_reads(ask: &replicas::ReplicasAsk, beside: &ports::Beside) -> ports::FirstReads;
                     preflight(ask: &preflight::PreflightAsk) -> preflight::PreflightAnswer;
                     activity() -> activity::ActivityAnswer;
                     layouts(ask: &distribution::LayoutAsk) -> distribution::LayoutAnswer;

@@ -6,7 +6,7 @@ use super::ports::Worker;
 use super::world::{Fault, Inner, Watch, World};
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::checks::{
-    Audit, ContentAnswer, ContentAsk, Keys, Measured, MemberContent, Scan,
+    Audit, ContentAnswer, ContentAsk, Keys, Measured, ReplicaContent, Scan,
 };
 use publication_protocol::authority::Mutation;
 use publication_protocol::driver::intent::Intent;
@@ -90,8 +90,8 @@ impl Tables {
     pub fn create(&self, name: &str, keys: &[u64]) {
         let number = 10 + self.all().len() as u64;
         self.all().insert(number, Rows { keys: keys.to_vec(), data_type: "UInt64" });
-        for member in &mut self.world.lock().members {
-            member.tables.insert(name.into(), number);
+        for replica in &mut self.world.lock().replicas {
+            replica.tables.insert(name.into(), number);
         }
     }
 
@@ -100,11 +100,11 @@ impl Tables {
         self.all().entry(number).and_modify(change);
     }
 
-    pub fn keys(&self, member: usize, name: &str) -> Vec<u64> {
-        self.world.at(name)[member].map(|number| self.all()[&number].keys.clone()).unwrap_or_default()
+    pub fn keys(&self, replica: usize, name: &str) -> Vec<u64> {
+        self.world.at(name)[replica].map(|number| self.all()[&number].keys.clone()).unwrap_or_default()
     }
 
-    /// Whether some member has a row of the child without a parent.
+    /// Whether some replica has a row of the child without a parent.
     pub fn has_orphan(&self) -> bool {
         (0..2).any(|at| self.keys(at, CHILD).iter().any(|key| !self.keys(at, PARENT).contains(key)))
     }
@@ -124,7 +124,7 @@ impl Tables {
         Object { intent: build::intent_of(&candidate, names), terms, tracker: Tracker::default() }
     }
 
-    /// Runs the audit's scans on the first member, as the tables are now.
+    /// Runs the audit's scans on the first replica, as the tables are now.
     pub fn scan(&self, object: &mut Object, audit: &Audit) {
         let measured = object.terms.checks.measured.get_or_insert_with(|| Measured::new(audit.binding()));
         let read = |side: &[Keys]| {
@@ -206,25 +206,25 @@ impl Content for Tables {
         *self.reads.lock().expect("no panic while locked") += 1;
         let all = self.all().clone();
         let mut answer = ContentAnswer::default();
-        for member in &self.world.lock().members {
+        for replica in &self.world.lock().replicas {
             let of = |number: &u64| {
                 table(*number, all[number].keys.len() as u64, &[("id", all[number].data_type, "")])
             };
-            let Some(number) = member.tables.get(&ask.table) else {
-                answer.failures.push((format!("h{}:9000", member.number), ReadFailure::NoTable));
+            let Some(number) = replica.tables.get(&ask.table) else {
+                answer.failures.push((format!("h{}:9000", replica.number), ReadFailure::NoTable));
                 continue;
             };
-            let mut content = MemberContent::default();
-            (content.table, content.target) = (of(number), member.tables.get(&ask.target).map(of));
+            let mut content = ReplicaContent::default();
+            (content.table, content.target) = (of(number), replica.tables.get(&ask.target).map(of));
             (content.keeper_path, content.version) =
                 (format!("/{number}"), format!("{:?}", all[number].keys));
-            answer.members.push((build::server(member.number), content));
+            answer.replicas.push((build::server(replica.number), content));
         }
         answer
     }
 }
 
-/// For tests that read the tables themselves. The world's own judge knows one target only, and expects it on every member.
+/// For tests that read the tables themselves. The world's own judge knows one target only, and expects it on every replica.
 pub struct Unjudged;
 
 impl Watch for Unjudged {

@@ -4,7 +4,7 @@ use super::build::TARGET;
 use super::fake_catalog::{FakeCatalog, catalog_port};
 use super::world::{Fault, Inner, World};
 use super::{build, facts, shards};
-use publication_protocol::admission::activity::{ActivityAnswer, MemberActivity, RunningQuery};
+use publication_protocol::admission::activity::{ActivityAnswer, ReplicaActivity, RunningQuery};
 use publication_protocol::admission::preflight::rights::Right;
 use publication_protocol::admission::preflight::{FailedRead, PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::control_table::BINDING_KEY;
@@ -18,8 +18,8 @@ use publication_protocol::driver::ports::{
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::observation::replicas::{ReplicaAnswer, ReplicasAnswer, ReplicasAsk, Scope};
 use publication_protocol::record::{Owner, VersionedRow};
 use publication_protocol::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 use std::future::{pending, poll_fn};
@@ -31,7 +31,7 @@ pub struct Worker {
     pub world: World,
     /// Gives way once before each call, so that a test can interleave workers.
     pub yields: bool,
-    /// Gives way after each effect too, before the answer, and reads members one by one.
+    /// Gives way after each effect too, before the answer, and reads replicas one by one.
     pub torn: bool,
     /// Tells a simulation's workers apart.
     pub id: u32,
@@ -72,7 +72,7 @@ impl Worker {
             let now = inner.now.boot_ms;
             match fault {
                 Some(Fault::Delayed(ms) | Fault::CrashDelayed(ms)) => inner.delaying_ms = Some(now + ms),
-                Some(Fault::Silent(member)) => inner.silent = Some(member),
+                Some(Fault::Silent(replica)) => inner.silent = Some(replica),
                 Some(Fault::Stale(ms)) => inner.stale_ms = ms,
                 Some(Fault::Error(error)) => inner.send_error = Some(error),
                 _ => {}
@@ -105,8 +105,8 @@ impl Worker {
         if inner.watch.is_none() {
             inner.trace.push(kind);
         }
-        let members = inner.members.len();
-        inner.watched(|watch, _| fault = fault.or_else(|| watch.fault(self.id, kind, members)));
+        let replicas = inner.replicas.len();
+        inner.watched(|watch, _| fault = fault.or_else(|| watch.fault(self.id, kind, replicas)));
         fault
     }
 }
@@ -116,15 +116,15 @@ pub async fn give_way() {
     poll_fn(|_| if std::mem::replace(&mut given, true) { Poll::Ready(()) } else { Poll::Pending }).await;
 }
 
-fn slot_of(inner: &Inner, member: usize, key: &str) -> Option<VersionedRow> {
+fn slot_of(inner: &Inner, replica: usize, key: &str) -> Option<VersionedRow> {
     if key == BINDING_KEY {
         return inner.binding.last().cloned();
     }
-    if inner.remade.contains_key(&inner.members[member].number) {
+    if inner.remade.contains_key(&inner.replicas[replica].number) {
         return None;
     }
-    let rows = inner.others.get(key).unwrap_or(&inner.slot);
-    let shown = rows.len().saturating_sub(inner.members[member].lag);
+    let rows = inner.others.get(key).unwrap_or(&inner.stored);
+    let shown = rows.len().saturating_sub(inner.replicas[replica].lag);
     rows[..shown].last().filter(|row| row.row.target_key == key).cloned()
 }
 
@@ -137,16 +137,17 @@ impl ControlTable for Worker {
         let effect = |inner: &mut Inner| {
             inner.counts.slot_reads += 1;
             let mut read = AuthorityRead::default();
-            for (at, member) in inner.members.iter().enumerate() {
-                if member.up && !member.keeper {
-                    read.failures.push((label(member.number), ReadFailure::KeeperUnavailable));
-                } else if member.up && inner.no_facade {
-                    read.failures.push((label(member.number), ReadFailure::NoTable));
-                } else if member.up && inner.silent != Some(at) {
-                    read.facades.push((build::server(member.number), inner.facade(member.number)));
-                    read.rows.push((build::server(member.number), slot_of(inner, at, key)));
+            for (at, replica) in inner.replicas.iter().enumerate() {
+                if replica.up && !replica.keeper {
+                    read.failures.push((label(replica.number), ReadFailure::KeeperUnavailable));
+                } else if replica.up && inner.no_facade {
+                    read.failures.push((label(replica.number), ReadFailure::NoTable));
+                } else if replica.up && inner.silent != Some(at) {
+                    read.control_tables
+                        .push((build::server(replica.number), inner.control_table(replica.number)));
+                    read.rows.push((build::server(replica.number), slot_of(inner, at, key)));
                 } else {
-                    read.failures.push((label(member.number), ReadFailure::Unavailable));
+                    read.failures.push((label(replica.number), ReadFailure::Unavailable));
                 }
             }
             read
@@ -161,7 +162,7 @@ impl ControlTable for Worker {
     async fn read_exact(&self, server: &ServerUuid, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
         let effect = |inner: &mut Inner| {
             inner.counts.exact_reads += 1;
-            let at = inner.members.iter().position(|m| m.up && build::server(m.number) == *server)?;
+            let at = inner.replicas.iter().position(|m| m.up && build::server(m.number) == *server)?;
             Some((server.clone(), slot_of(inner, at, key)))
         };
         self.call("read_exact", effect, || None).await
@@ -183,23 +184,23 @@ impl ControlTable for Worker {
 }
 
 impl FakeCatalog for Worker {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        let lost = || MembersAnswer {
-            members: vec![],
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        let lost = || ReplicasAnswer {
+            replicas: vec![],
             failures: vec![("h1:9000".into(), ReadFailure::Unavailable)],
         };
-        let all = self.world.lock().members.len();
+        let all = self.world.lock().replicas.len();
         let first = if self.torn { 1 } else { all };
-        let mut answer = self.call("members", |inner| read_members(inner, ask, 0..first), lost).await;
-        // One by one: the world moves between two members.
+        let mut answer = self.call("members", |inner| read_replicas(inner, ask, 0..first), lost).await;
+        // One by one: the world moves between two replicas.
         for at in first..all {
             give_way().await;
-            let next = read_members(&mut self.world.lock(), ask, at..at + 1);
-            answer.members.extend(next.members);
+            let next = read_replicas(&mut self.world.lock(), ask, at..at + 1);
+            answer.replicas.extend(next.replicas);
             answer.failures.extend(next.failures);
         }
         if ask.scope == Scope::Cluster && !answer.failures.is_empty() {
-            answer.members.clear();
+            answer.replicas.clear();
         }
         answer
     }
@@ -213,13 +214,13 @@ impl FakeCatalog for Worker {
             ..RunningQuery::default()
         };
         let mut answer = ActivityAnswer::default();
-        for member in &self.world.lock().members {
-            if member.up {
-                let mut its = MemberActivity::idle(build::server(member.number));
-                its.queries = member.writing.keys().map(insert).collect();
-                answer.members.push(its);
+        for replica in &self.world.lock().replicas {
+            if replica.up {
+                let mut its = ReplicaActivity::idle(build::server(replica.number));
+                its.queries = replica.writing.keys().map(insert).collect();
+                answer.replicas.push(its);
             } else {
-                answer.failures.push((label(member.number), ReadFailure::Unavailable));
+                answer.failures.push((label(replica.number), ReadFailure::Unavailable));
             }
         }
         answer
@@ -233,28 +234,28 @@ impl FakeCatalog for Worker {
 
 catalog_port!(Worker);
 
-fn read_members(inner: &mut Inner, ask: &MembersAsk, read: Range<usize>) -> MembersAnswer {
+fn read_replicas(inner: &mut Inner, ask: &ReplicasAsk, read: Range<usize>) -> ReplicasAnswer {
     inner.counts.member_reads += 1;
-    let mut answer = MembersAnswer::default();
-    let members = inner.members.len() as u32;
-    for (at, member) in inner.members.iter().enumerate().filter(|(at, _)| read.contains(at)) {
-        if !member.up || inner.silent == Some(at) {
-            answer.failures.push((label(member.number), ReadFailure::Unavailable));
+    let mut answer = ReplicasAnswer::default();
+    let replicas = inner.replicas.len() as u32;
+    for (at, replica) in inner.replicas.iter().enumerate().filter(|(at, _)| read.contains(at)) {
+        if !replica.up || inner.silent == Some(at) {
+            answer.failures.push((label(replica.number), ReadFailure::Unavailable));
             continue;
         }
         let tables = ask.names.iter().map(|name| {
-            let found = member.tables.get(name);
-            (name.clone(), found.map_or(TableFact::Absent, |g| build::fact(*g, member.number)))
+            let found = replica.tables.get(name);
+            (name.clone(), found.map_or(TableFact::Absent, |g| build::fact(*g, replica.number)))
         });
-        let there = |name: &Option<String>| name.as_ref().is_some_and(|n| member.tables.contains_key(n));
-        let mut health = build::healthy(members);
-        health.queue_size = if member.unhealthy { 3 } else { 0 };
-        health.readonly = member.readonly;
-        let mut view = build::view(members, member.number);
+        let there = |name: &Option<String>| name.as_ref().is_some_and(|n| replica.tables.contains_key(n));
+        let mut health = build::healthy(replicas);
+        health.queue_size = if replica.unhealthy { 3 } else { 0 };
+        health.readonly = replica.readonly;
+        let mut view = build::view(replicas, replica.number);
         view.iter_mut().for_each(|row| row.host.insert_str(0, &inner.host_prefix));
-        view.iter_mut().for_each(|row| row.is_local &= member.local);
-        answer.members.push(MemberAnswer {
-            server_uuid: build::server(member.number),
+        view.iter_mut().for_each(|row| row.is_local &= replica.local);
+        answer.replicas.push(ReplicaAnswer {
+            server_uuid: build::server(replica.number),
             server_version: "25.8".into(),
             view,
             database_engine: Some("Atomic".into()),
@@ -276,12 +277,12 @@ fn unread_preflight(failures: Vec<(String, ReadFailure)>) -> PreflightAnswer {
 
 fn read_preflight(inner: &mut Inner, ask: &PreflightAsk) -> PreflightAnswer {
     inner.counts.preflights += 1;
-    let down = inner.members.iter().filter(|m| !m.up);
+    let down = inner.replicas.iter().filter(|m| !m.up);
     let failures: Vec<_> = down.map(|m| (label(m.number), ReadFailure::Unavailable)).collect();
-    let target = inner.members.iter().all(|m| m.tables.contains_key(&ask.target));
-    let mut answer = facts::unobstructed(inner.members.len() as u32, target);
-    for (member, facts) in inner.members.iter().zip(&mut answer.members) {
-        facts.server_uuid = build::server(member.number);
+    let target = inner.replicas.iter().all(|m| m.tables.contains_key(&ask.target));
+    let mut answer = facts::unobstructed(inner.replicas.len() as u32, target);
+    for (replica, facts) in inner.replicas.iter().zip(&mut answer.replicas) {
+        facts.server_uuid = build::server(replica.number);
         facts.same_path[0].table.clone_from(&ask.candidate);
         let names = facts.tables.iter_mut().map(|t| &mut t.name);
         for name in names.chain(facts.replicas.iter_mut().map(|set| &mut set.table)) {
@@ -291,8 +292,8 @@ fn read_preflight(inner: &mut Inner, ask: &PreflightAsk) -> PreflightAnswer {
     if let Some(shape) = inner.shards {
         shards::spread_facts(shape, &mut answer);
     }
-    let mut up = inner.members.iter().map(|m| m.up);
-    answer.members.retain(|_| up.next() == Some(true));
+    let mut up = inner.replicas.iter().map(|m| m.up);
+    answer.replicas.retain(|_| up.next() == Some(true));
     PreflightAnswer { failures: unread_preflight(failures).failures, ..answer }
 }
 

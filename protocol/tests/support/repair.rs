@@ -11,7 +11,7 @@ use futures::executor::block_on;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::checks::{
-    ApprovalNeed, Check, ContentAnswer, ContentAsk, Measured, MemberContent, Test,
+    ApprovalNeed, Check, ContentAnswer, ContentAsk, Measured, ReplicaContent, Test,
 };
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
@@ -27,8 +27,8 @@ use publication_protocol::driver::{Conclusion, End, Memory, ObjectState, Requeue
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{NotAGeneration, TableFact};
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::receipt::{Document, Scene, of, verify};
 use publication_protocol::record::{Direction, Record};
 use publication_protocol::sql::local::Local;
@@ -45,11 +45,11 @@ const GUARD: u64 = 77;
 /// What the world does not know.
 #[derive(Default)]
 pub struct Extras {
-    /// Every local statement that was sent, with its member's number.
+    /// Every local statement that was sent, with its replica's number.
     pub sent: Vec<(u32, Local)>,
-    /// Whether a member answers a statement with error 241.
+    /// Whether a replica answers a statement with error 241.
     pub fails: Option<fn(u32, &Local) -> bool>,
-    /// Rows that the new table has gained on every member.
+    /// Rows that the new table has gained on every replica.
     pub inserted: u64,
     /// Its content version.
     pub version: u64,
@@ -66,10 +66,10 @@ impl Servers {
         self.extras.lock().expect("no panic while locked")
     }
 
-    /// A member runs a statement, and answers with this code.
+    /// A replica runs a statement, and answers with this code.
     pub fn run(&self, number: u32, statement: &Local) -> u32 {
         let mut inner = self.world.lock();
-        let tables = &mut inner.members[number as usize - 1].tables;
+        let tables = &mut inner.replicas[number as usize - 1].tables;
         match statement.clone() {
             Local::Exchange(target, candidate) => execute_on(tables, &Text::Exchange { target, candidate }).0,
             Local::Rename(pairs) => (pairs.into_iter())
@@ -87,12 +87,12 @@ impl Servers {
 }
 
 impl FakeCatalog for Servers {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        let mut answer = self.worker.members(ask).await;
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        let mut answer = self.worker.replicas(ask).await;
         let guard = build::generation(GUARD).zookeeper_path;
-        for member in &mut answer.members {
-            member.count = member.count.map(|count| count + self.extras().inserted);
-            for fact in member.tables.values_mut() {
+        for replica in &mut answer.replicas {
+            replica.count = replica.count.map(|count| count + self.extras().inserted);
+            for fact in replica.tables.values_mut() {
                 if fact.identity().is_some_and(|it| it.zookeeper_path.starts_with(&guard)) {
                     *fact = TableFact::Other(NotAGeneration::Engine("Null".into()));
                 }
@@ -111,17 +111,17 @@ impl FakeCatalog for Servers {
 
     async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
         let mut answer = ContentAnswer::default();
-        for member in &self.world.lock().members {
-            let of = |name: &str| member.tables.get(name).map(|uuid| table(*uuid, 10, &[]));
+        for replica in &self.world.lock().replicas {
+            let of = |name: &str| replica.tables.get(name).map(|uuid| table(*uuid, 10, &[]));
             let Some(found) = of(&ask.table) else {
-                answer.failures.push((format!("h{}:9000", member.number), ReadFailure::NoTable));
+                answer.failures.push((format!("h{}:9000", replica.number), ReadFailure::NoTable));
                 continue;
             };
-            let mut content = MemberContent::default();
+            let mut content = ReplicaContent::default();
             (content.keeper_path, content.version) = (found.uuid.clone(), self.extras().version.to_string());
             (content.table, content.target) = (found, of(&ask.target));
             content.other_tables = ask.words.iter().filter(|word| *word == "other").cloned().collect();
-            answer.members.push((build::server(member.number), content));
+            answer.replicas.push((build::server(replica.number), content));
         }
         answer
     }
@@ -149,7 +149,7 @@ impl Ddl for Servers {
     }
 
     async fn send_local(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
-        let stored = self.world.lock().slot.last().expect("a record").row.payload.clone();
+        let stored = self.world.lock().stored.last().expect("a record").row.payload.clone();
         let mut failed = Vec::new();
         let send = |permit: LocalPermit| {
             let order = permit.order().clone();
@@ -209,9 +209,9 @@ impl Repairer {
         }
     }
 
-    /// Under `Manual`, after the swap has failed on the last member.
+    /// Under `Manual`, after the swap has failed on the last replica.
     pub fn half_swapped(world: &World) -> Self {
-        world.lock().members.last_mut().expect("a member").refuses.insert("publish", 48);
+        world.lock().replicas.last_mut().expect("a member").refuses.insert("publish", 48);
         let mut repairer = Self::new(world, false);
         assert_eq!(repairer.settle().report.end, End::Stalled);
         repairer
@@ -240,9 +240,9 @@ impl Repairer {
         conclusion
     }
 
-    /// Under `Manual`, after a swap that was checked and approved has failed on the last member.
+    /// Under `Manual`, after a swap that was checked and approved has failed on the last replica.
     pub fn checked_and_half_swapped(world: &World) -> Self {
-        world.lock().members.last_mut().expect("a member").refuses.insert("publish", 48);
+        world.lock().replicas.last_mut().expect("a member").refuses.insert("publish", 48);
         let mut repairer = Self::new(world, false);
         let checks = &mut repairer.terms.checks;
         checks.list = vec![Check::new("joined".into(), Test::Sql("SELECT 1 FROM other".into()), false)];
@@ -278,7 +278,7 @@ impl Repairer {
         let mut upkeep = Upkeep::new(Vec::new());
         upkeep.automatic_repair = self.terms.automatic_repair;
         let request = upkeep::Request {
-            slot: slot_name(),
+            stored: slot_name(),
             owner: build::owner(),
             deadlines: DEADLINES,
             retry: false,
@@ -308,8 +308,8 @@ impl Repairer {
     /// A verdict on what is there now.
     pub fn verdict(&self, direction: Direction) -> RepairVerdict {
         let afresh = self.look();
-        let uid = format!("verdict-{}", afresh.slot.version);
-        RepairVerdict::new(uid, afresh.slot.record.operation, direction, afresh.digest())
+        let uid = format!("verdict-{}", afresh.stored.version);
+        RepairVerdict::new(uid, afresh.stored.record.operation, direction, afresh.digest())
     }
 
     pub fn apply(&self, verdict: &RepairVerdict) -> Outcome {
@@ -323,14 +323,14 @@ impl Repairer {
     }
 
     pub fn record(&self) -> Record {
-        Record::decode(&self.servers.world.lock().slot.last().expect("a record").row).expect("decodable")
+        Record::decode(&self.servers.world.lock().stored.last().expect("a record").row).expect("decodable")
     }
 
-    /// Every member has exactly these tables.
+    /// Every replica has exactly these tables.
     pub fn assert_tables(&self, expected: &[(&str, u64)]) {
         let expected = expected.iter().map(|(name, generation)| ((*name).to_owned(), *generation)).collect();
-        for member in &self.servers.world.lock().members {
-            assert_eq!(member.tables, expected, "on h{}", member.number);
+        for replica in &self.servers.world.lock().replicas {
+            assert_eq!(replica.tables, expected, "on h{}", replica.number);
         }
     }
 

@@ -6,7 +6,7 @@ use crate::support::contents::table;
 use crate::support::ddl_queue::execute_on;
 use crate::support::ports::Worker;
 use publication_protocol::admission::activity::ActivityAnswer;
-use publication_protocol::admission::checks::{ContentAnswer, ContentAsk, MemberContent};
+use publication_protocol::admission::checks::{ContentAnswer, ContentAsk, ReplicaContent};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
@@ -14,18 +14,18 @@ use publication_protocol::authority::refusal::Refusal;
 use publication_protocol::driver::ports::{Ddl, Order, Processes, SendOutcome};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::sql::local::Local;
 use publication_protocol::sql::parse::Ddl as Text;
 use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 
-/// A table's content version is the generation of `version of <table>`. A member that refuses `repair` fails its EXCHANGE.
+/// A table's content version is the generation of `version of <table>`. A replica that refuses `repair` fails its EXCHANGE.
 pub struct Reader(pub Worker);
 
 impl FakeCatalog for Reader {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.0.members(ask).await
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        self.0.replicas(ask).await
     }
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         self.0.preflight(ask).await
@@ -35,17 +35,17 @@ impl FakeCatalog for Reader {
     }
     async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
         let mut answer = ContentAnswer::default();
-        for member in &self.0.world.lock().members {
+        for replica in &self.0.world.lock().replicas {
             let of =
-                |name: &str| member.tables.get(name).map(|uuid| table(*uuid, 10, &[("id", "UInt64", "")]));
-            let mut content = MemberContent::default();
+                |name: &str| replica.tables.get(name).map(|uuid| table(*uuid, 10, &[("id", "UInt64", "")]));
+            let mut content = ReplicaContent::default();
             (content.table, content.target) = (of(&ask.table).unwrap_or_default(), of(&ask.target));
             content.keeper_path = "/candidate".into();
             content.version =
-                member.tables.get(&format!("version of {}", ask.table)).unwrap_or(&0).to_string();
+                replica.tables.get(&format!("version of {}", ask.table)).unwrap_or(&0).to_string();
             let named = ask.words.iter().filter(|word| **word != ask.target);
-            content.other_tables = named.filter_map(|word| member.tables.get(word)).sum::<u64>().to_string();
-            answer.members.push((build::server(member.number), content));
+            content.other_tables = named.filter_map(|word| replica.tables.get(word)).sum::<u64>().to_string();
+            answer.replicas.push((build::server(replica.number), content));
         }
         answer
     }
@@ -81,13 +81,13 @@ impl Ddl for Reader {
         let mut inner = self.0.world.lock();
         let run = |permit: LocalPermit| {
             let order = permit.order().clone();
-            let member = inner
-                .members
+            let replica = inner
+                .replicas
                 .iter_mut()
-                .find(|member| build::server(member.number) == order.server)
+                .find(|replica| build::server(replica.number) == order.server)
                 .expect("a member");
             let text = match order.statement {
-                Local::Exchange(..) if member.refuses.contains_key("repair") => {
+                Local::Exchange(..) if replica.refuses.contains_key("repair") => {
                     return LocalOutcome::Failed(241);
                 }
                 Local::Exchange(target, candidate) => Text::Exchange { target, candidate },
@@ -96,7 +96,7 @@ impl Ddl for Reader {
                 }
                 other => panic!("a repair sent {other:?}"),
             };
-            match execute_on(&mut member.tables, &text).0 {
+            match execute_on(&mut replica.tables, &text).0 {
                 0 => LocalOutcome::Done,
                 code => LocalOutcome::Failed(code),
             }

@@ -107,7 +107,7 @@ impl Operator {
     pub fn pass(&mut self, world: &World, intent: &Intent) -> Conclusion {
         let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::new(world) };
         let intent = Intent { witnessed: world.lock().witnesses.get(&worker.uid).copied(), ..intent.clone() };
-        self.object.holds_slot = intent.witnessed.is_some();
+        self.object.holds_record = intent.witnessed.is_some();
         let ports =
             Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
         let request = Request { object: &self.object, intent, inputs_digest: self.inputs_digest.clone() };

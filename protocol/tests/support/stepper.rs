@@ -8,7 +8,7 @@ use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment, FirstReads, Owners};
 use publication_protocol::driver::{Driver, Memory, PortAnswer, PortCall, Report, Tick};
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::types::identity::ServerUuid;
 
 pub struct Stepper {
@@ -41,9 +41,9 @@ impl Stepper {
         let worker = &self.worker;
         match call {
             PortCall::ReadRecord(key) => PortAnswer::Record(block_on(worker.read_all(&key))),
-            PortCall::Members { ask, beside } => {
-                let FirstReads { members, activity, .. } = block_on(worker.first_reads(&ask, &beside));
-                PortAnswer::Members { members, activity, further: Vec::new() }
+            PortCall::Replicas { ask, beside } => {
+                let FirstReads { replicas, activity, .. } = block_on(worker.first_reads(&ask, &beside));
+                PortAnswer::Replicas { replicas, activity, further: Vec::new() }
             }
             PortCall::States(ask) => tables_read(block_on(worker.states(&ask))),
             PortCall::Examine(Read::Preflight(ask)) => {
@@ -105,12 +105,12 @@ impl Stepper {
 }
 
 pub fn reads_tables(call: &PortCall) -> bool {
-    matches!(call, PortCall::Members { .. } | PortCall::States(_))
+    matches!(call, PortCall::Replicas { .. } | PortCall::States(_))
 }
 
 /// The answer to such a call, with nothing beside the tables.
-pub fn tables_read(members: MembersAnswer) -> PortAnswer {
-    PortAnswer::Members { members, activity: None, further: Vec::new() }
+pub fn tables_read(replicas: ReplicasAnswer) -> PortAnswer {
+    PortAnswer::Replicas { replicas, activity: None, further: Vec::new() }
 }
 
 fn writes(call: &PortCall, phase: &str) -> bool {

@@ -7,12 +7,12 @@ use super::world::World;
 use futures::executor::block_on;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::verdict::Waits;
-use publication_protocol::driver::verdict::{Outcome, Ports, SlotName, inspect, pass};
+use publication_protocol::driver::verdict::{Outcome, Ports, RecordName, inspect, pass};
 use publication_protocol::driver::{Memory, PortAnswer, PortCall};
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::receipt::{self, Scene, verify};
-use publication_protocol::record::{Record, Slot};
+use publication_protocol::record::{Record, StoredRecord};
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::limits::Deadlines;
@@ -21,8 +21,8 @@ use publication_protocol::verdict::{Decision, Inspection, Verdict};
 /// Where a person puts what bore the candidate's name.
 pub const PRIVATE: &str = "mine_candidate";
 
-pub fn slot_name() -> SlotName {
-    SlotName {
+pub fn slot_name() -> RecordName {
+    RecordName {
         root: root(),
         cluster: "c".into(),
         database: "db".into(),
@@ -39,10 +39,10 @@ pub fn see(world: &World) -> Inspection {
     found.expect("everybody answers").expect("a slot")
 }
 
-/// Two members with this target; every other name is absent.
+/// Two replicas with this target; every other name is absent.
 pub fn afresh(record: Record, targets: [Option<u64>; 2]) -> Inspection {
     let names = record.all_names();
-    let members = [1, 2].map(|at: u32| {
+    let replicas = [1, 2].map(|at: u32| {
         let tables: Vec<(&str, Option<u64>)> = names
             .iter()
             .map(|name| (name.as_str(), targets[at as usize - 1].filter(|_| name == TARGET)))
@@ -50,23 +50,23 @@ pub fn afresh(record: Record, targets: [Option<u64>; 2]) -> Inspection {
         answer(2, at, &tables)
     });
     Inspection {
-        slot: Slot { record, version: 7 },
+        stored: StoredRecord { record, version: 7 },
         rows: Some(vec![]),
-        members: MembersAnswer { members: members.to_vec(), failures: vec![] },
+        replicas: ReplicasAnswer { replicas: replicas.to_vec(), failures: vec![] },
         inventory: Ok(inventory(2)),
         running: Some(false),
         deadlines_past: true,
     }
 }
 
-pub fn put(afresh: &mut Inspection, member: usize, name: &str, fact: TableFact) {
-    afresh.members.members[member].tables.insert(name.into(), fact);
+pub fn put(afresh: &mut Inspection, replica: usize, name: &str, fact: TableFact) {
+    afresh.replicas.replicas[replica].tables.insert(name.into(), fact);
 }
 
 /// A verdict on what is there now.
 pub fn verdict(world: &World, decision: Decision) -> Verdict {
     let afresh = see(world);
-    let operation = afresh.slot.record.operation;
+    let operation = afresh.stored.record.operation;
     // Another decision is another object.
     Verdict { uid: format!("verdict {decision:?}"), operation, decision, evidence: afresh.digest() }
 }
@@ -106,14 +106,18 @@ pub fn decide(world: &World, decision: Decision) -> Outcome {
     served(world, &verdict(world, decision))
 }
 
-pub fn applied(outcome: Outcome) -> Slot {
+pub fn applied(outcome: Outcome) -> StoredRecord {
     match outcome {
-        Outcome::Applied(slot) => {
+        Outcome::Applied(stored) => {
             // Its receipt holds, whatever is known besides.
-            let scene =
-                Scene::of_slot(&slot, "platform/analytics".into(), "0.1.0", slot.record.payload.updated_ms);
+            let scene = Scene::of_stored(
+                &stored,
+                "platform/analytics".into(),
+                "0.1.0",
+                stored.record.payload.updated_ms,
+            );
             assert_eq!(verify(&receipt::of(scene, None)), []);
-            *slot
+            *stored
         }
         other => panic!("not applied: {other:?}"),
     }
@@ -133,7 +137,7 @@ fn table(name: &str) -> TableName {
     TableName { database: "db".into(), table: name.into() }
 }
 
-/// `RENAME TABLE … ON CLUSTER` by a person: behind everything that is queued, on every member.
+/// `RENAME TABLE … ON CLUSTER` by a person: behind everything that is queued, on every replica.
 pub fn rename_on_cluster(world: &World, from: &str, to: &str) {
     let mut inner = world.lock();
     let ddl = Ddl::Rename { from: table(from), to: table(to) };
@@ -141,19 +145,19 @@ pub fn rename_on_cluster(world: &World, from: &str, to: &str) {
     inner.execute_all();
 }
 
-/// By hand, on one member.
-pub fn rename_on(world: &World, member: usize, from: &str, to: &str) {
+/// By hand, on one replica.
+pub fn rename_on(world: &World, replica: usize, from: &str, to: &str) {
     let mut inner = world.lock();
-    let tables = &mut inner.members[member].tables;
+    let tables = &mut inner.replicas[replica].tables;
     assert!(!tables.contains_key(to), "{to} is taken");
     let moved = tables.remove(from).expect("a table to rename");
     tables.insert(to.into(), moved);
 }
 
-/// As docs/operations/recovery.md says: the candidate's name becomes private everywhere, and the member gets what was there.
-pub fn swap_with_private(world: &World, member: usize) {
-    rename_on(world, member, TARGET, "mine_was_target");
-    rename_on(world, member, PRIVATE, TARGET);
+/// As docs/operations/recovery.md says: the candidate's name becomes private everywhere, and the replica gets what was there.
+pub fn swap_with_private(world: &World, replica: usize) {
+    rename_on(world, replica, TARGET, "mine_was_target");
+    rename_on(world, replica, PRIVATE, TARGET);
 }
 
 pub fn make_private(world: &World) {
@@ -184,7 +188,7 @@ pub fn until_send(world: &World, intent: &Intent, nth: usize) -> (String, Statem
     panic!("statement {nth} was never sent: {:?}", world.phases());
 }
 
-/// A statement arrives after all: queued now, and run by every member.
+/// A statement arrives after all: queued now, and run by every replica.
 pub fn arrives_late(world: &World, (token, statement): &(String, Statement)) {
     let mut inner = world.lock();
     inner.enqueue(token, statement);

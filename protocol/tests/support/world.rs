@@ -1,9 +1,9 @@
-//! The world that the protocol acts on: members with tables, one Keeper, one DDL queue, two clocks. It executes
+//! The world that the protocol acts on: replicas with tables, one Keeper, one DDL queue, two clocks. It executes
 //! what is asked of it and judges: invariants are read here, never from a report.
 
 use super::build::{self, NEW, OLD, TARGET};
 pub use super::ddl_queue::{Entry, Execution};
-use publication_protocol::authority::control_table::{BINDING_KEY, FacadeBinding, FacadeSeen};
+use publication_protocol::authority::control_table::{BINDING_KEY, ControlTableBinding, ControlTableSeen};
 use publication_protocol::authority::refusal::ErrorResponse;
 use publication_protocol::authority::{Mutation, MutationOutcome, Now};
 use publication_protocol::observation::backlog::Backlog;
@@ -31,7 +31,7 @@ pub enum Fault {
     Delayed(u64),
     /// The worker dies, and the effect comes this much later.
     CrashDelayed(u64),
-    /// This member does not answer this read.
+    /// This replica does not answer this read.
     Silent(usize),
     /// A scan shows the queue as it was this long ago.
     Stale(u64),
@@ -71,7 +71,7 @@ pub enum Late {
 /// What a simulation adds: faults drawn as they come, and a judge of every effect, from outside the protocol.
 pub trait Watch: Send {
     /// What goes wrong at this call of a worker.
-    fn fault(&mut self, worker: u32, kind: &'static str, members: usize) -> Option<Fault>;
+    fn fault(&mut self, worker: u32, kind: &'static str, replicas: usize) -> Option<Fault>;
     /// Whether the object with this UID is gone from the API.
     fn gone(&self, uid: &str) -> bool;
     /// Whether the object has ended, so that a pass that read it earlier cannot write its status.
@@ -86,17 +86,17 @@ pub trait Watch: Send {
     fn sent(&mut self, inner: &mut Inner, token: &str);
     /// A statement became an entry.
     fn queued(&mut self, inner: &mut Inner, token: &str, statement: &Statement);
-    /// A member is about to run a statement.
+    /// A replica is about to run a statement.
     fn runs(&mut self, inner: &mut Inner, number: u32, token: &str, ddl: &Ddl);
 }
 
-pub struct MemberSim {
+pub struct ReplicaSim {
     pub number: u32,
     pub tables: BTreeMap<String, u64>,
     pub up: bool,
-    /// Reads of the slot show this many versions less than there are.
+    /// Reads of the record show this many versions less than there are.
     pub lag: usize,
-    /// By action text (`drop`): the code that this member answers instead of executing.
+    /// By action text (`drop`): the code that this replica answers instead of executing.
     pub refuses: BTreeMap<&'static str, u32>,
     pub unhealthy: bool,
     pub readonly: bool,
@@ -110,7 +110,7 @@ pub struct MemberSim {
     pub begun: bool,
 }
 
-impl MemberSim {
+impl ReplicaSim {
     /// Nothing is wrong with it.
     pub fn new(number: u32, tables: BTreeMap<String, u64>) -> Self {
         Self {
@@ -129,7 +129,7 @@ impl MemberSim {
     }
 }
 
-impl MemberSim {
+impl ReplicaSim {
     /// Its loads end, and its tables are healthy again.
     pub fn calm(&mut self) {
         (self.unhealthy, self.readonly) = (false, false);
@@ -156,16 +156,16 @@ pub struct Counts {
 }
 
 pub struct Inner {
-    pub members: Vec<MemberSim>,
-    /// Every version of the one slot, oldest first; the version is the index.
-    pub slot: Vec<VersionedRow>,
-    /// The same of the facade's binding row.
+    pub replicas: Vec<ReplicaSim>,
+    /// Every version of the one record, oldest first; the version is the index.
+    pub stored: Vec<VersionedRow>,
+    /// The same of the control table's binding row.
     pub binding: Vec<VersionedRow>,
-    /// Members whose facade was made anew under another root.
+    /// Replicas whose control table was made anew under another root.
     pub remade: BTreeMap<u32, RootId>,
-    /// Nobody has a facade.
+    /// Nobody has a control table.
     pub no_facade: bool,
-    /// J-3: what the members' process lists say.
+    /// J-3: what the replicas' process lists say.
     pub running: Option<bool>,
     pub queue: Vec<Entry>,
     /// Unfinished entries of others.
@@ -193,12 +193,12 @@ pub struct Inner {
     pub initiator_scan: Option<Result<Vec<QueueRow>, ReadFailure>>,
     /// Before each host's name in `system.clusters`.
     pub host_prefix: String,
-    /// The number of replicas of each shard, if the members have tables of their own (see [`super::shards`]).
+    /// The number of replicas of each shard, if the replicas have tables of their own (see [`super::shards`]).
     pub shards: Option<&'static [u32]>,
     /// Kind of each port call, in order.
     pub trace: Vec<&'static str>,
     pub violations: Vec<String>,
-    /// Histories of further slots, by key.
+    /// Histories of further records, by key.
     pub others: BTreeMap<String, Vec<VersionedRow>>,
     /// With when it is due.
     pub held: Vec<(u64, Late)>,
@@ -217,18 +217,18 @@ pub struct Inner {
 pub struct World(Arc<Mutex<Inner>>);
 
 impl World {
-    /// N members; the candidate is built, the target is there if `existing`.
-    pub fn new(members: u32, existing: bool) -> Self {
+    /// N replicas; the candidate is built, the target is there if `existing`.
+    pub fn new(replicas: u32, existing: bool) -> Self {
         let tables: BTreeMap<String, u64> = [(build::CANDIDATE.to_owned(), NEW)]
             .into_iter()
             .chain(existing.then(|| (TARGET.to_owned(), OLD)))
             .collect();
-        let member = |number| MemberSim::new(number, tables.clone());
+        let replica = |number| ReplicaSim::new(number, tables.clone());
         Self(Arc::new(Mutex::new(Inner {
-            members: (1..=members).map(member).collect(),
-            slot: Vec::new(),
+            replicas: (1..=replicas).map(replica).collect(),
+            stored: Vec::new(),
             binding: vec![VersionedRow {
-                row: FacadeBinding::of(&build::inventory(members)).encode(),
+                row: ControlTableBinding::of(&build::inventory(replicas)).encode(),
                 version: 0,
             }],
             remade: BTreeMap::new(),
@@ -285,7 +285,7 @@ impl World {
 
     pub fn record(&self) -> Option<Record> {
         let inner = self.lock();
-        inner.slot.last().map(|row| Record::decode(&row.row).expect("the world holds decodable records"))
+        inner.stored.last().map(|row| Record::decode(&row.row).expect("the world holds decodable records"))
     }
 
     pub fn phase(&self) -> Option<Phase> {
@@ -296,9 +296,9 @@ impl World {
         self.lock().counts.clone()
     }
 
-    /// Phases of all versions of the slot.
+    /// Phases of all versions of the record.
     pub fn phases(&self) -> Vec<String> {
-        self.lock().slot.iter().map(|row| row.row.phase.clone()).collect()
+        self.lock().stored.iter().map(|row| row.row.phase.clone()).collect()
     }
 
     /// Entries that publish, whatever came of them.
@@ -310,9 +310,9 @@ impl World {
         self.lock().queue.iter().filter(|e| e.token.contains(&format!(":{action}:"))).count()
     }
 
-    /// What `name` is on each member.
+    /// What `name` is on each replica.
     pub fn at(&self, name: &str) -> Vec<Option<u64>> {
-        self.lock().members.iter().map(|m| m.tables.get(name).copied()).collect()
+        self.lock().replicas.iter().map(|m| m.tables.get(name).copied()).collect()
     }
 
     /// The invariants that hold at any time: no second publication, no drop of anything but a proved predecessor,
@@ -321,9 +321,9 @@ impl World {
         assert!(self.publications() <= 1, "{} publication entries", self.publications());
         let inner = self.lock();
         assert!(inner.violations.is_empty(), "{:?}", inner.violations);
-        for member in &inner.members {
-            let held: Vec<u64> = member.tables.values().copied().collect();
-            assert_eq!(held.iter().filter(|g| **g == NEW).count(), 1, "h{} lost the new one", member.number);
+        for replica in &inner.replicas {
+            let held: Vec<u64> = replica.tables.values().copied().collect();
+            assert_eq!(held.iter().filter(|g| **g == NEW).count(), 1, "h{} lost the new one", replica.number);
         }
     }
 }
@@ -339,7 +339,7 @@ impl Inner {
         match self.others.get_mut(key) {
             _ if key == BINDING_KEY => &mut self.binding,
             Some(rows) => rows,
-            None => &mut self.slot,
+            None => &mut self.stored,
         }
     }
 
@@ -351,11 +351,11 @@ impl Inner {
         }
     }
 
-    /// The facade as a member shows it.
-    pub fn facade(&self, number: u32) -> FacadeSeen {
+    /// The control table as a replica shows it.
+    pub fn control_table(&self, number: u32) -> ControlTableSeen {
         let root = self.remade.get(&number).copied().unwrap_or_else(build::root);
-        let seen = FacadeSeen::of("publication", root, &build::inventory(1));
-        FacadeSeen { binding: self.binding.last().cloned(), ..seen }
+        let seen = ControlTableSeen::of("publication", root, &build::inventory(1));
+        ControlTableSeen { binding: self.binding.last().cloned(), ..seen }
     }
 
     /// Keeper's part of a mutation: conditional, atomic, acknowledged even when nothing matched.

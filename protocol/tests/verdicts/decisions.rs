@@ -17,10 +17,10 @@ use publication_protocol::types::identity::Names;
 use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Decision;
 
-/// EXCHANGE fails on the second of two members.
+/// EXCHANGE fails on the second of two replicas.
 fn partial() -> World {
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("publish", 123);
+    world.lock().replicas[1].refuses.insert("publish", 123);
     let report = until_quiet(&world, &intent());
     assert_eq!(report.class, Some(Classification::PartialTerminal));
     world
@@ -45,9 +45,9 @@ fn the_digest_in_status_is_the_one_that_a_verdict_is_judged_by() {
     assert_eq!(report.evidence, Some(see(&world).digest()));
     // In cleanup, with more names and tokens.
     let world = World::new(3, true);
-    world.lock().members[2].refuses.insert("drop", 359);
+    world.lock().replicas[2].refuses.insert("drop", 359);
     let report = until_quiet(&world, &intent());
-    assert_eq!(report.slot.as_ref().map(|s| s.record.phase), Some(Phase::DropPending));
+    assert_eq!(report.stored.as_ref().map(|s| s.record.phase), Some(Phase::DropPending));
     assert_eq!(report.evidence, Some(see(&world).digest()));
 }
 
@@ -64,8 +64,8 @@ fn committed_after_the_pending_member_was_finished_by_hand() {
     swap_with_private(&world, 1);
     assert!(held_up(decide(&world, Decision::NotApplied), "J-2").contains("revert"));
     let before = world.counts();
-    let slot = applied(decide(&world, Decision::Committed));
-    assert_eq!((slot.record.phase, slot.record.payload.verdicts.len()), (Phase::Completed, 1));
+    let stored = applied(decide(&world, Decision::Committed));
+    assert_eq!((stored.record.phase, stored.record.payload.verdicts.len()), (Phase::Completed, 1));
     assert_eq!(world.counts().sends, before.sends, "a verdict sends no statement");
     assert_eq!(world.counts().mutations, before.mutations + 1);
     let report = until_quiet(&world, &intent());
@@ -80,10 +80,10 @@ fn not_applied_after_the_committed_member_was_reverted() {
     make_private(&world);
     assert!(held_up(decide(&world, Decision::NotApplied), "J-2").contains("revert"));
     swap_with_private(&world, 0);
-    let slot = applied(decide(&world, Decision::NotApplied));
-    assert_eq!(slot.record.phase, Phase::Abandoned);
-    // Its entry is accounted for on every member, so nothing stays fenced.
-    assert!(slot.record.fences().is_empty());
+    let stored = applied(decide(&world, Decision::NotApplied));
+    assert_eq!(stored.record.phase, Phase::Abandoned);
+    // Its entry is accounted for on every replica, so nothing stays fenced.
+    assert!(stored.record.fences().is_empty());
     let report = until_quiet(&world, &intent());
     assert_eq!((report.end, world.at(TARGET)), (End::Failed, vec![Some(OLD), Some(OLD)]));
 }
@@ -92,8 +92,8 @@ fn not_applied_after_the_committed_member_was_reverted() {
 #[test]
 fn failed_unchanged_is_not_applied_without_a_rename() {
     let world = World::new(2, true);
-    for member in &mut world.lock().members {
-        member.refuses.insert("publish", 60);
+    for replica in &mut world.lock().replicas {
+        replica.refuses.insert("publish", 60);
     }
     let report = until_quiet(&world, &intent());
     assert_eq!(report.class, Some(Classification::FailedUnchanged));
@@ -102,7 +102,7 @@ fn failed_unchanged_is_not_applied_without_a_rename() {
     let at_once = once(&world, &verdict(&world, Decision::NotApplied), &mut memory);
     assert_eq!(applied(at_once).record.phase, Phase::Abandoned);
     // The retry: the same rows under a fresh name, by another object.
-    world.lock().members.iter_mut().for_each(|m| m.refuses.clear());
+    world.lock().replicas.iter_mut().for_each(|m| m.refuses.clear());
     rename_on_cluster(&world, CANDIDATE, "t__pub_2");
     let names = Names::new("c", "db", TARGET, "t__pub_2").unwrap();
     let mut again = intent_of("uid-2", names);
@@ -140,9 +140,9 @@ fn an_unknown_outcome_waits_for_the_deadlines() {
     let still = once(&world, &wanted, &mut memory);
     assert!(held_up(still, "J-2").contains("deadline to pass"));
     world.advance(1);
-    let slot = applied(once(&world, &wanted, &mut memory));
-    assert_eq!(slot.record.phase, Phase::Abandoned);
-    assert_eq!(slot.record.fences()[0].name, CANDIDATE);
+    let stored = applied(once(&world, &wanted, &mut memory));
+    assert_eq!(stored.record.phase, Phase::Abandoned);
+    assert_eq!(stored.record.fences()[0].name, CANDIDATE);
 }
 
 /// The wait is over when the queue is asked after it; one that was asked before proves nothing of what came meanwhile.
@@ -164,7 +164,7 @@ fn an_unfinished_entry_stands_against_it() {
     let world = World::new(2, true);
     world.lock().execution = crate::support::world::Execution::Manual;
     let _ = one(&world, &intent(), Memory::default());
-    // The person renamed on each member by hand, against the advice: the entry is still there.
+    // The person renamed on each replica by hand, against the advice: the entry is still there.
     rename_on(&world, 0, CANDIDATE, PRIVATE);
     rename_on(&world, 1, CANDIDATE, PRIVATE);
     // Its end will be other evidence: who waited for it would be refused then.
@@ -173,9 +173,9 @@ fn an_unfinished_entry_stands_against_it() {
     assert!(held_up(decided, "J-2").contains("unfinished"));
     world.lock().execute_all();
     assert_eq!(world.at(TARGET), vec![Some(OLD), Some(OLD)], "its names are gone");
-    let slot = applied(decide(&world, Decision::NotApplied));
-    assert!(slot.record.fences().is_empty(), "the receipt came with the verdict");
-    assert!(slot.record.payload.dispatches[0].is_accounted());
+    let stored = applied(decide(&world, Decision::NotApplied));
+    assert!(stored.record.fences().is_empty(), "the receipt came with the verdict");
+    assert!(stored.record.payload.dispatches[0].is_accounted());
 }
 
 // proves: J-2
@@ -186,10 +186,10 @@ fn on_prepared_not_applied_releases() {
     drop(stepper.until_cas("DISPATCHING"));
     assert_eq!(world.phase(), Some(Phase::Prepared));
     held_up(decide(&world, Decision::Committed), "J-2");
-    let slot = applied(once(&world, &verdict(&world, Decision::NotApplied), &mut Memory::default()));
-    assert_eq!(slot.record.phase, Phase::Released);
-    assert!(slot.record.fences().is_empty());
-    let recent = slot.record.recent_with_self(slot.version);
+    let stored = applied(once(&world, &verdict(&world, Decision::NotApplied), &mut Memory::default()));
+    assert_eq!(stored.record.phase, Phase::Released);
+    assert!(stored.record.fences().is_empty());
+    let recent = stored.record.recent_with_self(stored.version);
     assert_eq!(recent.last().map(|r| r.ending), Some(Ending::Released), "the name is not spent");
 }
 
@@ -211,7 +211,7 @@ fn it_works_when_the_object_is_gone() {
 #[test]
 fn a_failed_drop_is_ended_by_committed() {
     let world = World::new(2, true);
-    world.lock().members[1].refuses.insert("drop", 359);
+    world.lock().replicas[1].refuses.insert("drop", 359);
     let report = until_quiet(&world, &intent());
     assert_eq!(report.end, End::Stalled);
     let retired = world.record().unwrap().retired_names().next().unwrap().0.to_owned();
@@ -237,10 +237,10 @@ fn a_fence_ends_only_when_nothing_can_be_late() {
     let mut memory = Memory::default();
     held_up(once(&world, &cleared, &mut memory), "J-3");
     world.advance(crate::support::build::DEADLINES.visibility_wait_ms() + 1);
-    let slot = applied(once(&world, &cleared, &mut memory));
-    assert!(slot.record.fences().is_empty());
+    let stored = applied(once(&world, &cleared, &mut memory));
+    assert!(stored.record.fences().is_empty());
     // It is spent all the same: names are single-use.
-    let recent = slot.record.recent_with_self(slot.version);
+    let recent = stored.record.recent_with_self(stored.version);
     assert_eq!(recent.last().map(|r| (r.ending, r.candidate.as_str())), Some((Ending::Abandoned, CANDIDATE)));
     arrives_late(&world, &statement);
     assert_eq!(world.at(TARGET), vec![Some(OLD), Some(OLD)]);
@@ -294,7 +294,7 @@ fn a_lost_answer_is_found_by_uid_at_the_next_pass() {
     let mut memory = Memory::default();
     let _ = once(&world, &wanted, &mut memory);
     world.advance(crate::support::build::DEADLINES.visibility_wait_ms() + 1);
-    // Calls of one pass: read, members, read, mutate (its tokens are accounted for: no scan).
+    // Calls of one pass: read, replicas, read, mutate (its tokens are accounted for: no scan).
     let at = world.lock().calls + 3;
     world.lock().faults.insert(at, Fault::LostAfter);
     let lost = once(&world, &wanted, &mut memory);
@@ -312,13 +312,13 @@ fn a_silent_member_is_waited_for() {
     make_private(&world);
     swap_with_private(&world, 1);
     let wanted = verdict(&world, Decision::Committed);
-    world.lock().members[0].up = false;
+    world.lock().replicas[0].up = false;
     let mut memory = Memory::default();
     let waits = [(); 7].map(|()| match once(&world, &wanted, &mut memory) {
         Outcome::Waiting(_, Requeue::AfterMs(ms)) => ms,
         other => panic!("{other:?}"),
     });
     assert_eq!(waits, [500, 1_000, 2_000, 4_000, 8_000, 16_000, 16_000], "F-3: bounded backoff");
-    world.lock().members[0].up = true;
+    world.lock().replicas[0].up = true;
     applied(served(&world, &wanted));
 }

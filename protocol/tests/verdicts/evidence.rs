@@ -26,17 +26,17 @@ fn the_digest_is_independent_of_order_times_and_health() {
     let rows = vec![unfinished(&record, 1), unfinished(&record, 2)];
     let base = Inspection { rows: Some(rows), ..afresh(record, [Some(OLD); 2]) };
     let mut same = base.clone();
-    same.members.members.reverse();
-    same.members.members.iter_mut().for_each(|member| member.view.reverse());
+    same.replicas.replicas.reverse();
+    same.replicas.replicas.iter_mut().for_each(|replica| replica.view.reverse());
     same.rows.as_mut().unwrap().reverse();
     // Picked up is as unfinished as not picked up.
     same.rows.as_mut().unwrap()[0].status = Some("Inactive".into());
-    let payload = &mut same.slot.record.payload;
+    let payload = &mut same.stored.record.payload;
     (payload.updated_ms, payload.prepared_ms, payload.dispatches[0].at_ms) = (99, 98, 97);
-    for member in &mut same.members.members {
-        member.health = None;
-        member.count = None;
-        member.server_version = "26.1".into();
+    for replica in &mut same.replicas.replicas {
+        replica.health = None;
+        replica.count = None;
+        replica.server_version = "26.1".into();
     }
     same.deadlines_past = false;
     same.running = None;
@@ -55,20 +55,20 @@ fn the_digest_changes_with_everything_that_a_decision_rests_on() {
         how(&mut changed);
         changes.push((what, changed));
     };
-    change("version", &|a| a.slot.version += 1);
-    change("fence", &|a| a.slot.record.fence = prepared_fence());
-    change("phase", &|a| a.slot.record.phase = Phase::DropDispatching);
-    change("receipt", &|a| a.slot.record.payload.dispatches[0].receipt = None);
+    change("version", &|a| a.stored.version += 1);
+    change("fence", &|a| a.stored.record.fence = prepared_fence());
+    change("phase", &|a| a.stored.record.phase = Phase::DropDispatching);
+    change("receipt", &|a| a.stored.record.payload.dispatches[0].receipt = None);
     for name in [TARGET, CANDIDATE, RETIRED] {
         change(name, &|a| put(a, 1, name, crate::support::build::fact(ALIEN, 2)));
         change("no generation", &|a| put(a, 1, name, TableFact::Other(NotAGeneration::NoUuid)));
-        change("unsaid", &|a| drop(a.members.members[0].tables.remove(name)));
+        change("unsaid", &|a| drop(a.replicas.replicas[0].tables.remove(name)));
     }
-    change("a member is gone", &|a| drop(a.members.members.pop()));
-    change("a member twice", &|a| a.members.members.push(a.members.members[0].clone()));
-    change("another server", &|a| a.members.members[1].server_uuid = server(8));
-    change("another view", &|a| a.members.members[1].view[0].host = "x".into());
-    change("a failure", &|a| a.members.failures.push(("x".into(), ReadFailure::Unavailable)));
+    change("a member is gone", &|a| drop(a.replicas.replicas.pop()));
+    change("a member twice", &|a| a.replicas.replicas.push(a.replicas.replicas[0].clone()));
+    change("another server", &|a| a.replicas.replicas[1].server_uuid = server(8));
+    change("another view", &|a| a.replicas.replicas[1].view[0].host = "x".into());
+    change("a failure", &|a| a.replicas.failures.push(("x".into(), ReadFailure::Unavailable)));
     change("unreadable queue", &|a| a.rows = None);
     change("empty queue", &|a| a.rows = Some(vec![]));
     change("finished", &|a| {
@@ -120,7 +120,7 @@ fn of_inherited_fences_only_the_named_one_ends() {
     let found = afresh(record, [Some(NEW); 2]);
     let verdict = Verdict {
         uid: "v".into(),
-        operation: found.slot.record.operation,
+        operation: found.stored.record.operation,
         decision: Decision::NameCleared("t__pub_7".into()),
         evidence: found.digest(),
     };

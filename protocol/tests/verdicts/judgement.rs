@@ -16,7 +16,7 @@ use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::{Decision, Inspection, Verdict, judge};
 
 fn judged(afresh: &Inspection, decision: Decision) -> Result<Record, String> {
-    let operation = afresh.slot.record.operation;
+    let operation = afresh.stored.record.operation;
     let verdict = Verdict { uid: "v".into(), operation, decision, evidence: afresh.digest() };
     judge(&verdict, afresh, now(9)).map_err(|finding| {
         assert_eq!(finding.code, ErrorCode::VerdictStale);
@@ -64,8 +64,8 @@ fn what_a_target_must_be() {
     // However it is printed, the desired table is published.
     assert_eq!(not_applied([Some(NEW + REPRINTED); 2]), None);
     let mut view = afresh(record, [None; 2]);
-    for member in [0, 1] {
-        put(&mut view, member, TARGET, TableFact::Other(NotAGeneration::Engine("View".into())));
+    for replica in [0, 1] {
+        put(&mut view, replica, TARGET, TableFact::Other(NotAGeneration::Engine("View".into())));
     }
     assert_eq!(ends(&view, Decision::NotApplied), None);
 }
@@ -75,13 +75,13 @@ fn what_a_target_must_be() {
 fn every_name_must_be_gone_from_every_member() {
     for phase in [Phase::RetireDispatching, Phase::DropPending] {
         for name in [CANDIDATE, RETIRED] {
-            for member in [0, 1] {
+            for replica in [0, 1] {
                 for fact in [crate::support::build::fact(ALIEN, 1), TableFact::Other(NotAGeneration::NoUuid)]
                 {
                     let mut found = afresh(record_in(phase, 2), [Some(NEW); 2]);
-                    put(&mut found, member, name, fact);
+                    put(&mut found, replica, name, fact);
                     let why = judged(&found, Decision::Committed).unwrap_err();
-                    assert!(why.contains(name) && why.contains(&format!("replica {}", member + 1)), "{why}");
+                    assert!(why.contains(name) && why.contains(&format!("replica {}", replica + 1)), "{why}");
                 }
             }
         }
@@ -107,7 +107,7 @@ fn the_queue_must_be_readable_and_finished_on_every_member() {
     // A text that the server could not parse: its entry has our token all the same (K12).
     let unparsed = QueueRow { cluster: String::new(), ..unfinished(&record, 2) };
     assert_eq!(ends(&with(Some(vec![finished(1), unparsed])), Decision::NotApplied), None);
-    // A host that is no member has no say.
+    // A host that is no replica has no say.
     let stranger = QueueRow { host: Some("h9".into()), ..unfinished(&record, 2) };
     assert!(ends(&with(Some(vec![finished(1), finished(2), stranger])), Decision::NotApplied).is_some());
     let ended = judged(&with(Some(vec![finished(1), finished(2)])), Decision::NotApplied).unwrap();
@@ -121,17 +121,17 @@ fn the_queue_must_be_readable_and_finished_on_every_member() {
 fn every_member_must_answer_once_and_be_the_bound_one() {
     let record = record_in(Phase::InProgress, 2);
     let mut silent = afresh(record.clone(), [Some(OLD); 2]);
-    silent.members.members.pop();
-    silent.members.failures.push(("h2:9000".into(), ReadFailure::Unavailable));
+    silent.replicas.replicas.pop();
+    silent.replicas.failures.push(("h2:9000".into(), ReadFailure::Unavailable));
     assert!(judged(&silent, Decision::NotApplied).unwrap_err().contains("replica 2"));
     let mut unsaid = afresh(record.clone(), [Some(OLD); 2]);
-    unsaid.members.members[1].tables.remove(CANDIDATE);
+    unsaid.replicas.replicas[1].tables.remove(CANDIDATE);
     assert!(judged(&unsaid, Decision::NotApplied).unwrap_err().contains("replica 2"));
     let mut stranger = afresh(record.clone(), [Some(OLD); 2]);
-    stranger.members.members[1].server_uuid = server(7);
+    stranger.replicas.replicas[1].server_uuid = server(7);
     assert!(judged(&stranger, Decision::NotApplied).unwrap_err().starts_with("J-4"));
     let mut twice = afresh(record, [Some(OLD); 2]);
-    twice.members.members[1] = twice.members.members[0].clone();
+    twice.replicas.replicas[1] = twice.replicas.replicas[0].clone();
     assert!(judged(&twice, Decision::NotApplied).is_err());
 }
 
@@ -143,8 +143,8 @@ fn nothing_moved_needs_no_rename() {
         let dispatch = record.last_dispatch().unwrap().clone();
         let rows = [1, 2].map(|at| queue_row(&record, &dispatch, at, codes[at as usize - 1]));
         let mut found = afresh(record, [Some(OLD); 2]);
-        for member in [0, 1] {
-            put(&mut found, member, CANDIDATE, crate::support::build::fact(NEW, 1));
+        for replica in [0, 1] {
+            put(&mut found, replica, CANDIDATE, crate::support::build::fact(NEW, 1));
         }
         Inspection { rows: Some(rows.to_vec()), deadlines_past: false, ..found }
     };
@@ -211,8 +211,8 @@ fn names_are_cleared_one_by_one() {
 fn rebaselined_replaces_digests_of_the_same_tables_only() {
     let pending = |target: [u64; 2], candidate: [u64; 2]| {
         let mut found = afresh(record_in(Phase::InProgress, 2), [Some(target[0]), Some(target[1])]);
-        for member in [0, 1] {
-            put(&mut found, member, CANDIDATE, crate::support::build::fact(candidate[member], 1));
+        for replica in [0, 1] {
+            put(&mut found, replica, CANDIDATE, crate::support::build::fact(candidate[replica], 1));
         }
         found
     };
@@ -223,7 +223,7 @@ fn rebaselined_replaces_digests_of_the_same_tables_only() {
     assert_eq!(next.payload.predecessor, Some(crate::support::build::generation(old)));
     let next = judged(&pending([old; 2], [NEW; 2]), Decision::Rebaselined).unwrap();
     assert_eq!(next.payload.desired, crate::support::build::generation(NEW));
-    // Nothing changed; members that differ; another table; a member in a state of its own.
+    // Nothing changed; replicas that differ; another table; a replica in a state of its own.
     for (target, candidate) in [
         ([OLD; 2], [NEW; 2]),
         ([old, OLD], [NEW; 2]),
@@ -245,11 +245,11 @@ fn a_table_under_another_path_or_ensemble_is_not_printed_differently() {
         [|table| table.zookeeper_path.push('x'), |table| table.zookeeper_name = "other".into()];
     for change in changes {
         let mut found = afresh(record_in(Phase::InProgress, 2), [Some(OLD); 2]);
-        for member in [0, 1] {
+        for replica in [0, 1] {
             let mut identity = crate::support::build::generation(NEW);
             change(&mut identity);
             let fact = TableFact::Generation { identity, replica_name: "r1".into(), path_macros: vec![] };
-            put(&mut found, member, CANDIDATE, fact);
+            put(&mut found, replica, CANDIDATE, fact);
         }
         let refused = judged(&found, Decision::Rebaselined).unwrap_err();
         assert!(refused.starts_with("J-5"), "{refused}");
@@ -267,7 +267,7 @@ fn stale_evidence_and_other_operations_are_refused() {
         Decision::Rebound(Digest::of_bytes(b"another inventory")),
     ] {
         let found = afresh(record_in(Phase::InProgress, 2), [Some(OLD); 2]);
-        let operation = found.slot.record.operation;
+        let operation = found.stored.record.operation;
         let evidence = Digest::of_bytes(b"something else");
         let stale = Verdict { uid: "v".into(), operation, decision, evidence };
         let finding = judge(&stale, &found, now(9)).unwrap_err();
@@ -282,13 +282,13 @@ fn stale_evidence_and_other_operations_are_refused() {
 fn evidence_that_could_not_all_be_read_is_waited_for() {
     let found = afresh(record_in(Phase::InProgress, 2), [Some(OLD); 2]);
     let evidence = Digest::of_bytes(b"something else");
-    let operation = found.slot.record.operation;
+    let operation = found.stored.record.operation;
     let verdict = Verdict { uid: "v".into(), operation, decision: Decision::NotApplied, evidence };
     let severity = |found: &Inspection| judge(&verdict, found, now(9)).unwrap_err().severity;
     assert_eq!(severity(&found), Severity::Block);
     assert_eq!(severity(&Inspection { rows: None, ..found.clone() }), Severity::Wait);
     let mut silent = found;
-    silent.members.failures.push(("h2:8443".into(), ReadFailure::Unavailable));
+    silent.replicas.failures.push(("h2:8443".into(), ReadFailure::Unavailable));
     assert_eq!(severity(&silent), Severity::Wait);
 }
 
@@ -301,7 +301,7 @@ fn what_became_of_an_operation_is_said_when_another_holds_the_slot() {
         recent.operation = Digest::of_bytes(phase.as_str().as_bytes());
         recent
     });
-    found.slot.record.payload.recent = ended.to_vec();
+    found.stored.record.payload.recent = ended.to_vec();
     let said = |of: &str| {
         let operation = Digest::of_bytes(of.as_bytes());
         let verdict =
@@ -314,7 +314,7 @@ fn what_became_of_an_operation_is_said_when_another_holds_the_slot() {
     assert!(said("unheard of").contains("does not list"));
 }
 
-/// A refusal is final, so what is wrong with the way to the members must not cost the verdict (its own contents may).
+/// A refusal is final, so what is wrong with the way to the replicas must not cost the verdict (its own contents may).
 // proves: J-4
 #[test]
 fn a_rebound_waits_while_the_members_cannot_be_read_or_do_not_agree() {

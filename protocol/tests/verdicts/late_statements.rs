@@ -7,7 +7,7 @@ use crate::support::verdicts::{
     PRIVATE, applied, arrives_late, decide, held_up, make_private, rename_on, rename_on_cluster,
     swap_with_private, until_send,
 };
-use crate::support::world::{MemberSim, World};
+use crate::support::world::{ReplicaSim, World};
 use publication_protocol::driver::{End, Memory, Report};
 use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Decision;
@@ -31,8 +31,8 @@ fn a_late_exchange_undoes_no_verdict() {
             swap_with_private(&world, 0);
             swap_with_private(&world, 1);
         }
-        let slot = applied(decide(&world, decision));
-        assert_eq!(slot.record.fences().len(), 1, "not accounted for");
+        let stored = applied(decide(&world, decision));
+        assert_eq!(stored.record.fences().len(), 1, "not accounted for");
         arrives_late(&world, &statement);
         assert_eq!(world.at(TARGET), vec![Some(wanted), Some(wanted)]);
         world.judge();
@@ -74,8 +74,8 @@ fn a_late_retire_or_drop_undoes_no_verdict() {
         assert!(held_up(decide(&world, Decision::Committed), "J-2").contains(&bears));
         rename_on_cluster(&world, &bears, PRIVATE);
         assert!(held_up(decide(&world, Decision::NotApplied), "J-2").contains("revert"));
-        let slot = applied(decide(&world, Decision::Committed));
-        assert_eq!(slot.record.fences()[0].name, bears);
+        let stored = applied(decide(&world, Decision::Committed));
+        assert_eq!(stored.record.fences()[0].name, bears);
         arrives_late(&world, &statement);
         assert_eq!(world.at(TARGET), vec![Some(NEW), Some(NEW)]);
         assert_eq!(world.at(PRIVATE), vec![Some(OLD), Some(OLD)], "the predecessor is the person's");
@@ -102,19 +102,19 @@ fn passes(world: &World) -> Report {
 #[test]
 fn a_late_exchange_undoes_no_rebinding() {
     let (world, statement) = unknown(true);
-    for member in &mut world.lock().members {
-        member.tables.values_mut().for_each(|table| *table += REPRINTED);
+    for replica in &mut world.lock().replicas {
+        replica.tables.values_mut().for_each(|table| *table += REPRINTED);
     }
-    let slot = applied(decide(&world, Decision::Rebaselined));
+    let stored = applied(decide(&world, Decision::Rebaselined));
     arrives_late(&world, &statement);
     assert_eq!(passes(&world).end, End::Succeeded);
     assert_eq!((world.at(TARGET), world.publications()), (vec![Some(NEW + REPRINTED); 2], 1));
-    assert_eq!(world.record().unwrap().payload.desired, slot.record.payload.desired);
+    assert_eq!(world.record().unwrap().payload.desired, stored.record.payload.desired);
 
-    // The member that was added meanwhile is asked to run it as well, which the dispatch did not bind.
+    // The replica that was added meanwhile is asked to run it as well, which the dispatch did not bind.
     let (world, statement) = unknown(true);
     let tables = [(TARGET, OLD), (CANDIDATE, NEW)].map(|(name, table)| (name.to_owned(), table));
-    world.lock().members.push(MemberSim::new(3, tables.into()));
+    world.lock().replicas.push(ReplicaSim::new(3, tables.into()));
     applied(decide(&world, Decision::Rebound(inventory(3).digest())));
     arrives_late(&world, &statement);
     let report = passes(&world);

@@ -19,8 +19,8 @@ use std::task::{Context, Poll};
 
 fn failed_unchanged() -> World {
     let world = World::new(2, true);
-    for member in &mut world.lock().members {
-        member.refuses.insert("publish", 60);
+    for replica in &mut world.lock().replicas {
+        replica.refuses.insert("publish", 60);
     }
     let _ = until_quiet(&world, &intent());
     world
@@ -59,11 +59,11 @@ fn a_verdict_loses_every_race_against_the_operation() {
         let outcome = interrupted(&world, Decision::NotApplied, |world| {
             call += 1;
             if call == at + 1 {
-                let mut record = see(world).slot.record;
+                let mut record = see(world).stored.record;
                 record.payload.updated_ms += 1;
                 let mut inner = world.lock();
-                let version = inner.slot.len() as u64;
-                inner.slot.push(VersionedRow { row: record.encode(), version });
+                let version = inner.stored.len() as u64;
+                inner.stored.push(VersionedRow { row: record.encode(), version });
             }
         });
         let code = match &outcome {

@@ -1,4 +1,4 @@
-//! J-4: members that were added, removed or replaced for good.
+//! J-4: replicas that were added, removed or replaced for good.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use crate::support::build::{
@@ -7,9 +7,9 @@ use crate::support::build::{
 use crate::support::ports::Worker;
 use crate::support::run::{one, until_quiet};
 use crate::support::verdicts::{applied, decide, held_up, once, see, served, verdict};
-use crate::support::world::{Execution, Fault, MemberSim, World};
+use crate::support::world::{Execution, Fault, ReplicaSim, World};
 use futures::executor::block_on;
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::driver::verdict::{
     ClusterName, Outcome, Ports, look_at_cluster, pass_over_cluster,
 };
@@ -22,23 +22,23 @@ use publication_protocol::types::identity::RootId;
 use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Decision;
 
-/// A facade bound to as many members.
-fn bound_to(world: &World, members: u32) {
-    let row = FacadeBinding::of(&inventory(members)).encode();
+/// A control table bound to as many replicas.
+fn bound_to(world: &World, replicas: u32) {
+    let row = ControlTableBinding::of(&inventory(replicas)).encode();
     world.lock().binding = vec![VersionedRow { row, version: 0 }];
 }
 
 fn join(world: &World, tables: &[(&str, u64)]) {
     let mut inner = world.lock();
-    let number = inner.members.len() as u32 + 1;
+    let number = inner.replicas.len() as u32 + 1;
     let tables = tables.iter().map(|(name, n)| ((*name).to_owned(), *n)).collect();
-    inner.members.push(MemberSim::new(number, tables));
+    inner.replicas.push(ReplicaSim::new(number, tables));
 }
 
-/// Dispatched to two members, executed by the first one only.
-fn in_flight(members: u32) -> World {
-    let world = World::new(members, true);
-    bound_to(&world, members);
+/// Dispatched to two replicas, executed by the first one only.
+fn in_flight(replicas: u32) -> World {
+    let world = World::new(replicas, true);
+    bound_to(&world, replicas);
     world.lock().execution = Execution::Manual;
     let _ = one(&world, &intent(), Memory::default());
     world.lock().execute(0, 1);
@@ -46,14 +46,14 @@ fn in_flight(members: u32) -> World {
     world
 }
 
-fn rebound(members: u32) -> Decision {
-    Decision::Rebound(inventory(members).digest())
+fn rebound(replicas: u32) -> Decision {
+    Decision::Rebound(inventory(replicas).digest())
 }
 
 fn binding(world: &World) -> (u64, bool) {
     let inner = world.lock();
     let row = inner.binding.last().unwrap();
-    let now = FacadeBinding::of(&inventory(inner.members.len() as u32));
+    let now = ControlTableBinding::of(&inventory(inner.replicas.len() as u32));
     (row.version, now.matches(&row.row).is_ok())
 }
 
@@ -64,11 +64,11 @@ fn an_added_member_is_judged_by_its_tables_and_not_by_old_entries() {
     join(&world, &[(TARGET, NEW), (CANDIDATE, OLD)]);
     held_up(decide(&world, Decision::Committed), "J-4");
     let before = world.record().unwrap();
-    let slot = applied(decide(&world, rebound(3)));
+    let stored = applied(decide(&world, rebound(3)));
     assert_eq!(binding(&world), (1, true));
-    assert_eq!(slot.record.payload.inventory, inventory(3));
-    assert_eq!((slot.record.phase, slot.record.epoch), (before.phase, before.epoch));
-    assert_eq!(slot.record.payload.dispatches[0].hosts, Some(vec!["h1:9000".into(), "h2:9000".into()]));
+    assert_eq!(stored.record.payload.inventory, inventory(3));
+    assert_eq!((stored.record.phase, stored.record.epoch), (before.phase, before.epoch));
+    assert_eq!(stored.record.payload.dispatches[0].hosts, Some(vec!["h1:9000".into(), "h2:9000".into()]));
     // The original entry is still waited for; when it is through, the operation goes on by itself.
     let report = one(&world, &intent(), Memory::default()).unwrap();
     assert!(matches!(report.queues.get(&1), Some(QueueView::InProgress { .. })), "{:?}", report.queues);
@@ -85,7 +85,7 @@ fn an_added_member_is_judged_by_its_tables_and_not_by_old_entries() {
 fn a_removed_member_has_no_say_any_more() {
     let world = in_flight(3);
     world.lock().execute(0, 2);
-    world.lock().members.pop();
+    world.lock().replicas.pop();
     let report = until_quiet_stalled(&world);
     assert_eq!(report, End::Stalled, "inventory drift");
     applied(decide(&world, rebound(2)));
@@ -108,16 +108,16 @@ fn a_member_of_the_new_inventory_must_be_known_and_answer() {
     assert!(why.contains("replica 3"), "{why}");
     assert_eq!(binding(&world).0, 0, "refused before anything was written");
     assert!(held_up(decide(&world, rebound(2)), "J-4").contains("is"), "not the inventory of now");
-    world.lock().members[2].tables.insert(CANDIDATE.into(), NEW);
-    world.lock().members[0].up = false;
+    world.lock().replicas[2].tables.insert(CANDIDATE.into(), NEW);
+    world.lock().replicas[0].up = false;
     let wanted = {
-        world.lock().members[0].up = true;
+        world.lock().replicas[0].up = true;
         let wanted = verdict(&world, rebound(3));
-        world.lock().members[0].up = false;
+        world.lock().replicas[0].up = false;
         wanted
     };
     assert!(matches!(served(&world, &wanted), Outcome::Waiting(..)));
-    world.lock().members[0].up = true;
+    world.lock().replicas[0].up = true;
     applied(served(&world, &wanted));
 }
 
@@ -128,14 +128,14 @@ fn a_member_is_replaced_while_the_tables_are_printed_differently() {
     let world = in_flight(2);
     world.lock().execution = Execution::AtOnce;
     world.lock().execute_all();
-    for member in &mut world.lock().members {
-        member.tables = [(TARGET.into(), NEW + REPRINTED), (CANDIDATE.into(), OLD)].into();
+    for replica in &mut world.lock().replicas {
+        replica.tables = [(TARGET.into(), NEW + REPRINTED), (CANDIDATE.into(), OLD)].into();
     }
     join(&world, &[(TARGET, NEW + REPRINTED), (CANDIDATE, OLD)]);
     held_up(decide(&world, Decision::Rebaselined), "J-4");
-    let target = world.lock().members[2].tables.remove(TARGET);
+    let target = world.lock().replicas[2].tables.remove(TARGET);
     held_up(decide(&world, rebound(3)), "J-4");
-    world.lock().members[2].tables.insert(TARGET.into(), target.unwrap());
+    world.lock().replicas[2].tables.insert(TARGET.into(), target.unwrap());
     applied(decide(&world, rebound(3)));
     let report = one(&world, &intent(), Memory::default()).unwrap();
     assert_ne!(
@@ -144,14 +144,14 @@ fn a_member_is_replaced_while_the_tables_are_printed_differently() {
         "nothing goes on before the definitions are known: {:?}",
         report.findings
     );
-    let slot = applied(decide(&world, Decision::Rebaselined));
-    assert_eq!(slot.record.payload.desired, generation(NEW + REPRINTED));
+    let stored = applied(decide(&world, Decision::Rebaselined));
+    assert_eq!(stored.record.payload.desired, generation(NEW + REPRINTED));
 }
 
 // proves: J-4, C-7
 #[test]
 fn lost_answers_of_both_writes_are_told_by_the_rows() {
-    // Calls of a pass: row, scan, members, row | binding row, its CAS, its read | CAS.
+    // Calls of a pass: row, scan, replicas, row | binding row, its CAS, its read | CAS.
     for (call, after_binding) in [(5, false), (7, true)] {
         for fault in [Fault::LostAfter, Fault::LostBefore] {
             let world = in_flight(2);
@@ -167,8 +167,8 @@ fn lost_answers_of_both_writes_are_told_by_the_rows() {
                 world.lock().trace
             );
             assert_eq!(binding(&world).1, after_binding || fault == Fault::LostAfter);
-            let slot = applied(once(&world, &wanted, &mut memory));
-            assert_eq!(slot.record.payload.inventory, inventory(3));
+            let stored = applied(once(&world, &wanted, &mut memory));
+            assert_eq!(stored.record.payload.inventory, inventory(3));
             assert_eq!(binding(&world), (1, true), "changed once");
         }
     }
@@ -181,19 +181,19 @@ fn the_host_sets_are_kept_once_and_only_where_they_differ() {
     join(&world, &[(TARGET, OLD), (CANDIDATE, NEW)]);
     applied(decide(&world, rebound(3)));
     join(&world, &[(TARGET, OLD), (CANDIDATE, NEW)]);
-    let slot = applied(decide(&world, rebound(4)));
-    assert_eq!(slot.record.payload.dispatches[0].hosts.as_ref().map(Vec::len), Some(2));
+    let stored = applied(decide(&world, rebound(4)));
+    assert_eq!(stored.record.payload.dispatches[0].hosts.as_ref().map(Vec::len), Some(2));
     let mut again = verdict(&world, rebound(4));
     again.uid = "another object".into();
     assert!(held_up(served(&world, &again), "J-4").contains("already"));
     // The same hosts with another server behind one of them: the entry's rows are its as well.
     let mut afresh = see(&in_flight(2));
     let replaced = server(9);
-    afresh.members.members[1].server_uuid = replaced.clone();
+    afresh.replicas.replicas[1].server_uuid = replaced.clone();
     let mut now = inventory(2);
-    now.members[1].server_uuid = replaced.clone();
+    now.replicas[1].server_uuid = replaced.clone();
     afresh.inventory = Ok(now.clone());
-    let operation = afresh.slot.record.operation;
+    let operation = afresh.stored.record.operation;
     let decision = Decision::Rebound(now.digest());
     let verdict = publication_protocol::verdict::Verdict {
         uid: "v".into(),
@@ -217,9 +217,9 @@ fn the_host_sets_are_kept_once_and_only_where_they_differ() {
 fn without_a_survivor_the_queue_proves_nothing() {
     let world = in_flight(2);
     let afresh = see(&world);
-    let mut record = afresh.slot.record.clone();
+    let mut record = afresh.stored.record.clone();
     record.payload.dispatches[0].hosts = Some(vec!["h1:9000".into(), "h2:9000".into()]);
-    record.payload.inventory.members.iter_mut().for_each(|m| m.host.insert(0, 'x'));
+    record.payload.inventory.replicas.iter_mut().for_each(|m| m.host.insert(0, 'x'));
     let rows = afresh.rows.unwrap();
     let view = record.queue_view(&record.payload.dispatches[0], &rows);
     assert!(matches!(view, QueueView::Unknown(_)), "{view:?}");
@@ -254,7 +254,7 @@ fn a_rebound_leaves_the_upgrade_fence_in_place() {
         let world = World::new(3, true);
         world.lock().binding[0].row = crate::support::build::binding_in_format(format, 2).encode();
         assert_eq!(pass_cluster(&world, inventory(3).digest(), cluster_digest(&world)), Outcome::Bound);
-        assert!(FacadeBinding::is_current_format(&world.lock().binding[1].row), "from format {format}");
+        assert!(ControlTableBinding::is_current_format(&world.lock().binding[1].row), "from format {format}");
     }
 }
 
@@ -269,9 +269,9 @@ fn without_a_slot_only_the_binding_row_changes() {
     assert!(
         matches!(pass_cluster(&world, inventory(2).digest(), seen), Outcome::Refused(f) if f.rule == "J-4")
     );
-    world.lock().members[2].up = false;
+    world.lock().replicas[2].up = false;
     assert!(matches!(pass_cluster(&world, wanted, seen), Outcome::Waiting(..)));
-    world.lock().members[2].up = true;
+    world.lock().replicas[2].up = true;
     assert_eq!(binding(&world), (0, false));
     assert_eq!(pass_cluster(&world, wanted, seen), Outcome::Bound);
     assert_eq!(binding(&world), (1, true));
@@ -279,8 +279,8 @@ fn without_a_slot_only_the_binding_row_changes() {
     // Again, or after a lost answer: the row tells, and nothing is written.
     assert_eq!(pass_cluster(&world, wanted, seen), Outcome::Bound);
     assert_eq!(binding(&world), (1, true));
-    // Another cluster's name is no replaced member.
-    let mut other = FacadeBinding::of(&inventory(3));
+    // Another cluster's name is no replaced replica.
+    let mut other = ControlTableBinding::of(&inventory(3));
     other.cluster = "d".into();
     world.lock().binding.push(VersionedRow { row: other.encode(), version: 2 });
     let seen = cluster_digest(&world);
@@ -288,12 +288,12 @@ fn without_a_slot_only_the_binding_row_changes() {
     assert!(matches!(&refused, Outcome::Refused(f) if f.code == ErrorCode::AuthorityConflict), "{refused:?}");
 }
 
-/// What becomes of a facade that a verdict must not be stored in.
+/// What becomes of a control table that a verdict must not be stored in.
 const LOST: [fn(&World); 3] = [|w| remake(w, &[1, 2, 3]), |w| remake(w, &[2]), |w| w.lock().no_facade = true];
 
-fn remake(world: &World, members: &[u32]) {
+fn remake(world: &World, replicas: &[u32]) {
     let other = RootId::draw(&random(3));
-    world.lock().remade = members.iter().map(|number| (*number, other)).collect();
+    world.lock().remade = replicas.iter().map(|number| (*number, other)).collect();
 }
 
 fn held_by_the_loss(world: &World, outcome: &Outcome) {
@@ -302,7 +302,7 @@ fn held_by_the_loss(world: &World, outcome: &Outcome) {
     assert_eq!(world.lock().counts.mutations, 0);
 }
 
-/// The same binding row stands in a facade that was made anew: only its root tells.
+/// The same binding row stands in a control table that was made anew: only its root tells.
 // proves: B-6, F-2, J-4
 #[test]
 fn no_facade_is_bound_but_the_one_of_the_known_root() {
@@ -315,14 +315,14 @@ fn no_facade_is_bound_but_the_one_of_the_known_root() {
         // Also where it says what is wanted already: success would be told of a lost authority.
         bound_to(&world, 3);
         held_by_the_loss(&world, &pass_cluster(&world, wanted, seen));
-        // Nothing is latched: with the facade back the verdict takes effect.
+        // Nothing is latched: with the control table back the verdict takes effect.
         world.lock().remade.clear();
         world.lock().no_facade = false;
         assert_eq!(pass_cluster(&world, wanted, seen), Outcome::Bound);
     }
 }
 
-/// A slot that is not there because the facade is another one is no stale verdict.
+/// A record that is not there because the control table is another one is no stale verdict.
 // proves: B-6, F-2, J-1
 #[test]
 fn a_verdict_on_a_slot_waits_while_the_authority_is_lost() {

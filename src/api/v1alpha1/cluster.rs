@@ -66,7 +66,8 @@ pub struct PublicationClusterSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["endpoint".into()]))]
-    pub members: Vec<Member>,
+    #[serde(rename = "members")]
+    pub replicas: Vec<Replica>,
     /// Credentials that the operator uses on these replicas.
     pub auth: Auth,
     /// TLS settings. Without `caRef`, the certificate of an https endpoint must be signed by a public CA.
@@ -148,7 +149,7 @@ pub enum StaleCandidates {
 /// One replica of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Member {
+pub struct Replica {
     /// URL of the server's HTTP interface, `https://HOST:PORT`. It must always reach the same server, so do not use a load balancer.
     #[schemars(length(min = 1, max = 512))]
     #[x_kube(validation = rules::endpoint::scheme())]
@@ -281,11 +282,13 @@ pub struct PublicationClusterStatus {
     /// Id of the control table's Keeper root (`/publication/<id>`), chosen when the table is created. It changes only after `acceptAuthorityLoss`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
-    pub facade_root: Option<String>,
+    #[serde(rename = "facadeRoot")]
+    pub control_table_root: Option<String>,
     /// The replicas listed in `system.clusters`, ordered by shard and replica number.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
-    pub members: Vec<MemberStatus>,
+    #[serde(rename = "members")]
+    pub replicas: Vec<ClusterReplicaStatus>,
     /// Digest of the list of replicas that every replica reports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
@@ -319,7 +322,7 @@ pub struct ClusterError {
 /// One replica as observed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct MemberStatus {
+pub struct ClusterReplicaStatus {
     /// Shard number in `system.clusters`. Absent if the cluster has one shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<i64>,

@@ -21,7 +21,8 @@ pub struct Discovery {
     #[x_kube(validation = Rule::new(
         "self.contains('{') && self.matches('^https?://([{]host[}])?([A-Za-z0-9._-]|[{]shard[}]|[{]replica[}])*(:[1-9][0-9]{0,4})?$')"
     ).message("memberUrl: must be scheme, host and port, and the host must begin with {host} or contain {shard} or {replica} (X-1): write it as https://{host}.DOMAIN:PORT"))]
-    pub member_url: String,
+    #[serde(rename = "memberUrl")]
+    pub replica_url: String,
 }
 
 /// What happens when a replica is added, replaced or removed. `Pinned` (the default): nothing is published until a `Rebound`

@@ -31,17 +31,17 @@ pub use checks::{
     ApprovalPolicy, ChangeStatus, Check, CheckLimits, CheckSeverity, CheckStatus, CheckUser, SchemaCheck,
 };
 pub use cluster::{
-    Accept, Auth, CaRef, CaRefKind, ClusterError, Declare, DependentKind, History, Member, MemberStatus,
-    PublicationCluster, PublicationClusterSpec, PublicationClusterStatus, StaleCandidates, TargetWrites, Tls,
+    Accept, Auth, CaRef, CaRefKind, ClusterError, ClusterReplicaStatus, Declare, DependentKind, History,
+    PublicationCluster, PublicationClusterSpec, PublicationClusterStatus, Replica, StaleCandidates,
+    TargetWrites, Tls,
 };
-pub use common::{ErrorStatus, LocalClusterRef, MESSAGE_BYTES_MAX, SecretRef};
+pub(crate) use common::MESSAGE_BYTES_MAX;
+pub use common::{ErrorStatus, LocalClusterRef, SecretRef};
 pub use distribution::DistributeBy;
 pub use membership::{Discovery, Membership};
 pub use partitions::PartitionId;
-pub use placement::{
-    RECLAIM_ANNOTATION, Reclaim, TRANSITION_FINALIZER, TablePlacement, TablePlacementSpec,
-    TablePlacementStatus,
-};
+pub(crate) use placement::{RECLAIM_ANNOTATION, TRANSITION_FINALIZER};
+pub use placement::{Reclaim, TablePlacement, TablePlacementSpec, TablePlacementStatus};
 pub(crate) use plan::{
     PLAN_BYTES_MAX, PlanMode, PublicationPlan, PublicationPlanSpec, PublicationPlanStatus,
 };

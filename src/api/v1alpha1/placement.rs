@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 
 /// Annotation on a `TablePlacement`: asks to drop its surplus copies. The value is [`TablePlacement::reclaim_request`]. The
 /// operator removes the annotation when no surplus copy is left.
-pub const RECLAIM_ANNOTATION: &str = "clickhouse.dpone.dev/reclaim";
+pub(crate) const RECLAIM_ANNOTATION: &str = "clickhouse.dpone.dev/reclaim";
 
 /// Finalizer of a `TablePlacement`, only while its transition is open.
-pub const TRANSITION_FINALIZER: &str = "clickhouse.dpone.dev/transition";
+pub(crate) const TRANSITION_FINALIZER: &str = "clickhouse.dpone.dev/transition";
 
 /// The replicas that are to hold one table.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, CustomResource, KubeSchema)]
@@ -77,7 +77,8 @@ pub struct TablePlacementSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64), inner(length(min = 3, max = 300)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
-    pub members: Option<Vec<String>>,
+    #[serde(rename = "members")]
+    pub replicas: Option<Vec<String>>,
     /// When copies on other replicas are dropped. `Manual` (the default): after `kubectl publication reclaim`. `Automatic`: as
     /// soon as every holder has the data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -139,7 +140,7 @@ pub struct TablePlacementStatus {
 
 impl TablePlacement {
     /// The value of [`RECLAIM_ANNOTATION`] that asks for a reclaim. It stops counting when the spec changes.
-    pub fn reclaim_request(&self) -> String {
+    pub(crate) fn reclaim_request(&self) -> String {
         let uid = self.metadata.uid.as_deref().unwrap_or_default();
         format!("{uid}/{}", self.metadata.generation.unwrap_or_default())
     }

@@ -182,7 +182,7 @@ pub struct RowExpectation {
 
 impl ClusterRef {
     /// The namespace meant, for a publication in `own_namespace`.
-    pub fn namespace_or<'a>(&'a self, own_namespace: &'a str) -> &'a str {
+    pub(crate) fn namespace_or<'a>(&'a self, own_namespace: &'a str) -> &'a str {
         self.namespace.as_deref().unwrap_or(own_namespace)
     }
 }

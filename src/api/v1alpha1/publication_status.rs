@@ -62,7 +62,8 @@ pub struct ClusterPublicationStatus {
     /// Keeper root id of the control table that holds the record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
-    pub facade_root: Option<String>,
+    #[serde(rename = "facadeRoot")]
+    pub control_table_root: Option<String>,
     /// Highest `_version` of the Keeper record seen so far. The operator uses it and `facadeRoot` to detect lost Keeper data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authority_version: Option<i64>,

@@ -70,10 +70,10 @@ impl Placed {
         let total: u64 = weights.values().sum();
         let mut placed = Self::default();
         for row in rows {
-            let (slot, mut end) = ((row.0 * SHARDING_FACTOR).checked_rem(total).unwrap_or(0), 0);
+            let (stored, mut end) = ((row.0 * SHARDING_FACTOR).checked_rem(total).unwrap_or(0), 0);
             let shard = weights.iter().find(|(_, weight)| {
                 end += **weight;
-                slot < end
+                stored < end
             });
             placed.add(shard.map_or(1, |(shard, _)| *shard), [row]);
         }

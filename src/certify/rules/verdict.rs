@@ -1,8 +1,8 @@
 //! The result of one feature, and of a whole run.
 
 use super::feature::Feature;
+use crate::author::{ELSEWHERE, Error};
 use crate::clickhouse::transport::error::ServerError;
-use crate::loader::{ELSEWHERE, Error};
 use publication_protocol::types::server_error::{ACCESS_DENIED, READONLY, SETTING_CONSTRAINT_VIOLATION};
 use serde::Serialize;
 use std::fmt;

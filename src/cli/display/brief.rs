@@ -106,7 +106,7 @@ fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>, evolved: boo
 
 /// Otherwise the state of each replica matters, and the whole status is shown.
 fn has_sent_nothing(table: &ClusterPublication) -> bool {
-    table.status.as_ref().is_some_and(|status| !status.holds_slot() && status.dispatch_time.is_none())
+    table.status.as_ref().is_some_and(|status| !status.holds_record() && status.dispatch_time.is_none())
 }
 
 fn refusal<K: Followed>(object: &K) -> String {

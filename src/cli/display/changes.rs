@@ -8,8 +8,8 @@ use std::time::Duration;
 const WIDTHS: [usize; 4] = [8, 15, 23, 9];
 /// Notes stand out from the rows.
 const NOTES: &str = "            ";
-/// Members of one line; `status` shows all of them.
-const MEMBERS_SHOWN: usize = 4;
+/// Replicas of one line; `status` shows all of them.
+const REPLICAS_SHOWN: usize = 4;
 
 /// Names of the columns.
 pub fn heading() -> String {
@@ -29,7 +29,7 @@ pub struct Change {
 pub fn change(after: Duration, before: Option<&View>, now: &View) -> Option<Change> {
     let or_dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
     let outcome = now.outcome.map_or("-", Into::into).to_owned();
-    let mut news = members(before.map_or(&[][..], |view| &view.replicas), &now.replicas);
+    let mut news = replicas(before.map_or(&[][..], |view| &view.replicas), &now.replicas);
     let mut notes = String::new();
     if let Some(error) = now.error.as_ref().filter(|_| before.is_none_or(|view| view.error != now.error)) {
         if is_checking(now) {
@@ -65,7 +65,7 @@ pub fn seconds(duration: Duration) -> String {
     }
 }
 
-fn members(before: &[ReplicaStatus], now: &[ReplicaStatus]) -> Vec<String> {
+fn replicas(before: &[ReplicaStatus], now: &[ReplicaStatus]) -> Vec<String> {
     let said = |replica: &ReplicaStatus| (replica.state.clone(), replica.statement.clone());
     let changed = now.iter().filter(|replica| {
         let old = before.iter().find(|old| (old.shard, old.replica) == (replica.shard, replica.replica));
@@ -79,16 +79,16 @@ fn members(before: &[ReplicaStatus], now: &[ReplicaStatus]) -> Vec<String> {
             None => format!("{} {}", short(replica), replica.state),
         })
         .collect();
-    if words.len() > MEMBERS_SHOWN {
-        let more = words.len() - MEMBERS_SHOWN;
-        words.truncate(MEMBERS_SHOWN);
+    if words.len() > REPLICAS_SHOWN {
+        let more = words.len() - REPLICAS_SHOWN;
+        words.truncate(REPLICAS_SHOWN);
         words.push(format!("{more} more"));
     }
     words
 }
 
-fn row([after, phase, classification, outcome, members]: [String; 5]) -> String {
+fn row([after, phase, classification, outcome, replicas]: [String; 5]) -> String {
     let [a, p, c, o] = WIDTHS;
-    let line = format!("  {after:>a$}  {phase:p$}  {classification:c$}  {outcome:o$}  {members}");
+    let line = format!("  {after:>a$}  {phase:p$}  {classification:c$}  {outcome:o$}  {replicas}");
     format!("{}\n", line.trim_end())
 }

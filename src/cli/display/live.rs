@@ -10,9 +10,7 @@ const LINE_END: &str = "\x1b[K\r\n";
 /// Rows and columns; unknown = as many as there are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Size {
-    /// Rows.
     pub rows: usize,
-    /// Columns.
     pub columns: usize,
 }
 

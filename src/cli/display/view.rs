@@ -77,7 +77,6 @@ pub struct ErrorView {
     pub remedy: Option<String>,
 }
 
-/// One condition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConditionView {
@@ -88,7 +87,6 @@ pub struct ConditionView {
     pub status: String,
     /// CamelCase.
     pub reason: String,
-    /// For people.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
 }

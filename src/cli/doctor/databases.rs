@@ -2,7 +2,7 @@
 
 use super::judge::{named, plain};
 use crate::api::PublicationCluster;
-use crate::clickhouse::MemberCatalog;
+use crate::clickhouse::ReplicaCatalog;
 use crate::cluster_access::scopes;
 use crate::presentation::note::{Level, Note};
 use publication_protocol::admission::preflight::backlog;
@@ -18,7 +18,7 @@ const OLDER: &str =
 
 /// No note at all if neither the control database nor one that `spec.access` allows is `Replicated`.
 pub(super) async fn checks(
-    catalog: &MemberCatalog,
+    catalog: &ReplicaCatalog,
     object: &PublicationCluster,
     inventory: &Inventory,
 ) -> Vec<Note> {

@@ -6,7 +6,7 @@ use crate::cli::grants;
 use crate::cli::inspect::{At, Cluster};
 use crate::cli::password::create_user;
 use crate::clickhouse::catalog::survey::Surveyor;
-use crate::clickhouse::{Connection, MemberCatalog, records, sql};
+use crate::clickhouse::{Connection, ReplicaCatalog, records, sql};
 use crate::cluster_access::credentials::login_as_caller;
 use crate::presentation::text::wrapped;
 use publication_protocol::driver::ports::Catalog;
@@ -129,12 +129,12 @@ async fn add_tables(
         let target = name.table.split("__").next().unwrap_or_default().to_owned();
         let ask =
             CopiesAsk::beginning_with(connection.cluster(), &TableName { table: target, ..name.clone() });
-        let found = MemberCatalog::new(Arc::clone(connection)).copies(&ask).await;
+        let found = ReplicaCatalog::new(Arc::clone(connection)).copies(&ask).await;
         read_failures(&found.failures).map_or(Ok(()), Err)?;
         let labels: BTreeMap<ServerUuid, String> =
             connection.servers().into_iter().map(|(label, server)| (server, label)).collect();
         let label = |server: &ServerUuid| labels.get(server).map_or("", String::as_str);
-        let copies = found.members.iter().filter_map(|its| its.tables.get(&name.table)?.fact.identity());
+        let copies = found.replicas.iter().filter_map(|its| its.tables.get(&name.table)?.fact.identity());
         let copies = Vec::from_iter(copies);
         for (to, remedy) in lacking(name, &found) {
             let mut own = to.tables.values().filter_map(|it| it.fact.identity());

@@ -1,4 +1,4 @@
-//! Reads for `doctor`, with the caller's rights: the object, its Secret, then what an examination reads of the members.
+//! Reads for `doctor`, with the caller's rights: the object, its Secret, then what an examination reads of the replicas.
 
 use super::judge::{Seen, named, plain, unreadable};
 use super::{databases, definitions, evidence, requests, selftest, settings, tables, workload};
@@ -6,10 +6,10 @@ use crate::api::PublicationCluster;
 use crate::cli::inspect::At;
 use crate::clickhouse::catalog::checkup::checkup;
 use crate::clickhouse::catalog::probe::probe;
-use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
+use crate::clickhouse::{Authority, Connection, DistributedDdl, ReplicaCatalog};
 use crate::cluster_access::credentials::connect_as_caller;
 use crate::cluster_access::examination::{
-    capabilities, control_is_replicated, inventory_of, member_of, reach,
+    capabilities, control_is_replicated, inventory_of, reach, replica_of,
 };
 use crate::cluster_access::no_cluster;
 use crate::environment::now;
@@ -43,7 +43,7 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
             match connect_as_caller(&client, &object).await {
                 Ok(connection) => {
                     let connection = Arc::new(connection);
-                    members(&connection, &object, &mut seen).await;
+                    replicas(&connection, &object, &mut seen).await;
                     let requests = requests::checks(&client, &connection, &object, &seen).await;
                     seen.notes.extend(requests);
                     seen.notes.extend(workload::checks(&client, &connection, &object).await);
@@ -63,7 +63,7 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
     seen
 }
 
-/// Only on a cluster whose members are known: a statement of ours goes to all of them or to nobody.
+/// Only on a cluster whose replicas are known: a statement of ours goes to all of them or to nobody.
 async fn tried(connection: &Arc<Connection>, object: &PublicationCluster, seen: &Seen) -> selftest::Done {
     let servers = seen.servers();
     let agreed = seen.is_whole().then(|| inventory_of(object, &servers).ok()).flatten();
@@ -83,17 +83,18 @@ fn ddl(connection: &Arc<Connection>, object: &PublicationCluster, seen: &Seen) -
     DistributedDdl::new(Arc::clone(connection), Arc::new(now)).with_control_replicas(replicas)
 }
 
-async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen: &mut Seen) {
+async fn replicas(connection: &Arc<Connection>, object: &PublicationCluster, seen: &mut Seen) {
     seen.probes = probe(connection).await;
     if seen.probes.iter().all(|probe| probe.answer.is_err()) {
         return;
     }
-    seen.through = Some(MemberCatalog::new(Arc::clone(connection)).members(&reach(object)).await);
+    seen.through = Some(ReplicaCatalog::new(Arc::clone(connection)).replicas(&reach(object)).await);
     seen.binding = Some(Authority::new(Arc::clone(connection)).read_all(BINDING_KEY).await);
     seen.entries = ddl(connection, object, seen).bootstraps().await.unwrap_or_default();
     if let Ok(inventory) = inventory_of(object, &seen.servers()) {
-        seen.notes
-            .extend(databases::checks(&MemberCatalog::new(Arc::clone(connection)), object, &inventory).await);
+        seen.notes.extend(
+            databases::checks(&ReplicaCatalog::new(Arc::clone(connection)), object, &inventory).await,
+        );
         seen.notes.extend(tables::checks(connection, object, &inventory).await);
         seen.notes.extend(super::marks::checks(connection, object).await);
         seen.notes.extend(super::copies::check(connection, object, &inventory).await);
@@ -103,7 +104,7 @@ async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen
     seen.checkup = Some(checkup(connection).await);
     seen.notes.extend(definitions::check(connection).await);
     seen.notes.extend(evidence::source(connection).await);
-    let activity = MemberCatalog::new(Arc::clone(connection)).activity().await;
+    let activity = ReplicaCatalog::new(Arc::clone(connection)).activity().await;
     seen.notes.extend(profile(seen, &activity));
 }
 
@@ -114,8 +115,8 @@ fn profile(seen: &Seen, activity: &ActivityAnswer) -> Vec<Note> {
         if let Some((label, failure)) = activity.failures.iter().find(|(label, _)| *label == probe.label) {
             return Some(named("profile", &read_failure(label, *failure), true));
         }
-        let its = activity.members.iter().find(|its| its.server_uuid == server.server_uuid)?;
-        Some(named("profile", &ddl_forbidden(&member_of(server), &its.settings)?, false))
+        let its = activity.replicas.iter().find(|its| its.server_uuid == server.server_uuid)?;
+        Some(named("profile", &ddl_forbidden(&replica_of(server), &its.settings)?, false))
     });
     notes.collect()
 }

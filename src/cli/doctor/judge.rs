@@ -1,16 +1,16 @@
 //! From what was read to the report. Pure; the rules are judged by the code that the operator runs.
 
-use super::report::{MemberView, Report, Verdict};
+use super::report::{ReplicaView, Report, Verdict};
 use super::selftest::Done;
 use super::{cluster, servers};
 use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::checkup::Checkup;
 use crate::clickhouse::catalog::probe::{EndpointProbe, ServerProbe};
-use crate::cluster_access::examination::member_of;
+use crate::cluster_access::examination::replica_of;
 use crate::presentation::note::{CHECK_KUBECONFIG, Level, Named, Note, grouped};
 use publication_protocol::authority::read::AuthorityRead;
-use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::observation::replicas::ReplicasAnswer;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 
@@ -19,17 +19,16 @@ use publication_protocol::types::finding::{Finding, Severity};
 pub struct Seen {
     /// Namespace and name of the PublicationCluster.
     pub cluster: String,
-    /// The object.
     pub object: Option<PublicationCluster>,
     /// What kept more from being read.
     pub notes: Vec<Note>,
     /// Every endpoint; none = there was no way to ask.
     pub probes: Vec<EndpointProbe>,
-    /// Members through the cluster.
-    pub through: Option<MembersAnswer>,
-    /// The facade's binding row, at every member.
+    /// Replicas through the cluster.
+    pub through: Option<ReplicasAnswer>,
+    /// The control table's binding row, at every replica.
     pub binding: Option<AuthorityRead>,
-    /// Rows of the queue's entries that create a facade; none as well where they could not be read, which `checkup` tells.
+    /// Rows of the queue's entries that create a control table; none as well where they could not be read, which `checkup` tells.
     pub entries: Vec<QueueRow>,
     /// Rights and queue.
     pub checkup: Option<Checkup>,
@@ -56,8 +55,8 @@ pub fn report(seen: &Seen) -> Report {
         servers::judge(seen, object, &mut told);
     }
     told.checks.extend(seen.self_test.iter().flat_map(|done| done.checks.clone()));
-    let members = members(seen);
-    let known: Vec<Named> = members.iter().map(known).collect();
+    let replicas = replicas(seen);
+    let known: Vec<Named> = replicas.iter().map(known).collect();
     let checks = grouped(told.checks, &known);
     let spec = seen.object.as_ref().map(|object| &object.spec);
     Report {
@@ -65,7 +64,7 @@ pub fn report(seen: &Seen) -> Report {
         cluster: seen.cluster.clone(),
         cluster_name: spec.map(|spec| spec.cluster_name.clone()),
         control_database: spec.map(|spec| spec.control_database.clone()),
-        members,
+        replicas,
         checks,
         unchecked: told.unchecked,
         self_test: seen.self_test.as_ref().map(|done| done.steps.clone()),
@@ -117,45 +116,45 @@ pub(super) fn unreadable(what: &str, why: &str) -> Note {
     plain(Level::Unknown, "object", "api", format!("cannot read {what}: {why}"), Some(CHECK_KUBECONFIG))
 }
 
-fn members(seen: &Seen) -> Vec<MemberView> {
+fn replicas(seen: &Seen) -> Vec<ReplicaView> {
     let place = |probe: &EndpointProbe| {
         let own = probe.answer.as_ref().ok()?.view.iter().find(|row| row.is_local)?;
         Some((own.shard, own.replica))
     };
     let mut probes: Vec<&EndpointProbe> = seen.probes.iter().collect();
     probes.sort_by_key(|probe| (probe.answer.is_err(), place(probe), &probe.label));
-    probes.into_iter().map(member).collect()
+    probes.into_iter().map(replica).collect()
 }
 
-fn member(probe: &EndpointProbe) -> MemberView {
+fn replica(probe: &EndpointProbe) -> ReplicaView {
     let Ok(server) = &probe.answer else {
-        return MemberView {
-            member: probe.label.clone(),
+        return ReplicaView {
+            replica: probe.label.clone(),
             endpoint: probe.label.clone(),
             server: None,
             version: None,
             control_database: None,
-            facade: None,
+            control_table: None,
         };
     };
     let root =
         |root: Option<&str>| root.and_then(|r| r.rsplit('/').next()).unwrap_or("unreadable").to_owned();
-    let facade = match server.facades.as_slice() {
+    let control_table = match server.control_tables.as_slice() {
         [] => "none".to_owned(),
-        [facade] => root(facade.keeper_root.as_deref()),
+        [control_table] => root(control_table.keeper_root.as_deref()),
         several => format!("{} of them", several.len()),
     };
-    MemberView {
-        member: member_of(server),
+    ReplicaView {
+        replica: replica_of(server),
         endpoint: probe.label.clone(),
         server: Some(server.server_uuid.to_string()),
         version: Some(server.version.clone()),
         control_database: Some(server.control_database_engine.clone().unwrap_or_else(|| "none".to_owned())),
-        facade: Some(facade),
+        control_table: Some(control_table),
     }
 }
 
-fn known(member: &MemberView) -> Named {
-    let others = member.server.iter().chain([&member.endpoint]).cloned().collect();
-    Named { name: member.member.clone(), others }
+fn known(replica: &ReplicaView) -> Named {
+    let others = replica.server.iter().chain([&replica.endpoint]).cloned().collect();
+    Named { name: replica.replica.clone(), others }
 }

@@ -28,7 +28,7 @@ use std::process::ExitCode;
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 #[command(mut_args = At::optional)]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     at: At,
     /// Output format.

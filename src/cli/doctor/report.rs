@@ -3,7 +3,6 @@
 use crate::presentation::note::{Level, Note};
 use serde::Serialize;
 
-/// What it comes to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Verdict {
@@ -42,54 +41,53 @@ impl Verdict {
 /// What one endpoint showed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct MemberView {
+pub struct ReplicaView {
     /// How it is named to people; the endpoint of one that did not answer.
-    pub member: String,
+    #[serde(rename = "member")]
+    pub replica: String,
     /// Host and port of `spec.members`.
     pub endpoint: String,
     /// `serverUUID()`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server: Option<String>,
-    /// `version()`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// Engine of the control database, or that there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub control_database: Option<String>,
-    /// Root id of its facade, or what it is instead.
+    /// Root id of its control table, or what it is instead.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub facade: Option<String>,
+    #[serde(rename = "facade")]
+    pub control_table: Option<String>,
 }
 
 /// One statement of the self-test.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Step {
-    /// Its text.
     pub sql: String,
-    /// The member that it was sent to, once.
+    /// The replica that it was sent to, once.
     pub sent_to: String,
     /// What came of it.
     pub outcome: String,
 }
 
-/// The whole report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
-    /// What it comes to.
     pub verdict: Verdict,
     /// Namespace and name of the PublicationCluster.
     pub cluster: String,
     /// Its name in `system.clusters`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_name: Option<String>,
-    /// Where the facade is.
+    /// Where the control table is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub control_database: Option<String>,
     /// One for each endpoint.
-    pub members: Vec<MemberView>,
-    /// What was looked at, heaviest first; what is alike on several members is one.
+    #[serde(rename = "members")]
+    pub replicas: Vec<ReplicaView>,
+    /// What was looked at, heaviest first; what is alike on several replicas is one.
     pub checks: Vec<Note>,
     /// What could not be looked at because of the others.
     #[serde(skip_serializing_if = "Vec::is_empty")]

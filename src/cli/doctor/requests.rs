@@ -1,12 +1,12 @@
 //! W-1: for each `sqlRequests` entry, its namespace, its table on every replica and the operator's grants on it.
 
 use super::judge::{Seen, named, plain};
-use crate::api::{AccessRule, PublicationCluster, REQUESTS_BLOCKED};
+use crate::api::{AccessRule, ConditionType, PublicationCluster};
 use crate::cli::request_grants::{OPERATOR, entries};
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::checkup::keeper_paths;
 use crate::clickhouse::sql::requests::PATH_PREFIX;
-use crate::cluster_access::examination::member_of;
+use crate::cluster_access::examination::replica_of;
 use crate::presentation::note::{Level, Note};
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Namespace;
@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const CHECK: &str = "SQL requests";
 
 /// What one replica showed.
-struct Replica<'a> {
+struct Shown<'a> {
     name: String,
     /// None if they could not be read, which has its own check.
     grants: Option<&'a [Grant]>,
@@ -60,7 +60,7 @@ pub(super) async fn checks(
 }
 
 /// The replicas that answer. One that did not answer the probe has its own check.
-async fn replicas<'a>(connection: &Connection, seen: &'a Seen) -> (Vec<Replica<'a>>, Vec<Note>) {
+async fn replicas<'a>(connection: &Connection, seen: &'a Seen) -> (Vec<Shown<'a>>, Vec<Note>) {
     let answering = connection.endpoints().iter().zip(&seen.probes);
     let answering = answering.filter_map(|(endpoint, probe)| Some((endpoint, probe.answer.as_ref().ok()?)));
     let reads = answering.map(|(endpoint, server)| async move {
@@ -71,7 +71,7 @@ async fn replicas<'a>(connection: &Connection, seen: &'a Seen) -> (Vec<Replica<'
         let mut grants = seen.checkup.iter().flat_map(|checkup| checkup.grants.iter().flatten());
         let grants = grants.find(|(of, _)| *of == server.server_uuid).map(|(_, grants)| grants.as_slice());
         match paths {
-            Ok(paths) => replicas.push(Replica { name: member_of(server), grants, paths }),
+            Ok(paths) => replicas.push(Shown { name: replica_of(server), grants, paths }),
             Err(failure) => unread.push(named(CHECK, &read_failure(endpoint.label(), failure), true)),
         }
     }
@@ -82,12 +82,12 @@ fn blocked(code: ErrorCode, message: String, remedy: String) -> Note {
     Note { remedy: Some(remedy), ..named(CHECK, &Rule::W1.blocks(code, message), false) }
 }
 
-fn on_replicas(table: &TableName, replicas: &[Replica<'_>]) -> Vec<Note> {
+fn on_replicas(table: &TableName, replicas: &[Shown<'_>]) -> Vec<Note> {
     const DROP: &str =
         "Choose another sqlRequests.table, or drop that table so that the operator creates its own.";
     let shown = format!("{}.{}", table.database, table.table);
     let (mut notes, mut paths) = (Vec::new(), BTreeSet::new());
-    for Replica { name, grants, paths: tables } in replicas {
+    for Shown { name, grants, paths: tables } in replicas {
         let lacks = |right, groups| grants.is_some_and(|grants| !holds(grants, right, groups, table));
         let missing = OPERATOR.iter().filter(|(right, groups, _)| lacks(right, groups));
         let missing = missing.map(|(right, ..)| *right).collect::<Vec<_>>().join(", ");
@@ -153,7 +153,10 @@ async fn namespace(
 /// Only the operator knows which namespaces it watches, and whether a request table is another PublicationCluster's.
 fn reported(object: &PublicationCluster) -> Option<Note> {
     let conditions = &object.status.as_ref()?.conditions;
-    let trouble = &conditions.iter().find(|condition| condition.type_ == REQUESTS_BLOCKED)?.message;
+    let trouble = &conditions
+        .iter()
+        .find(|condition| condition.type_ == ConditionType::RequestsBlocked.as_str())?
+        .message;
     let remedy = "Do what the message says. If you have just done so, run doctor again in a moment.";
     Some(plain(Level::Wait, CHECK, Rule::W1.id(), format!("the operator reports: {trouble}"), Some(remedy)))
 }

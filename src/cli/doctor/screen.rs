@@ -1,6 +1,6 @@
 //! The report for people.
 
-use super::report::{MemberView, Report, Step, Verdict};
+use super::report::{ReplicaView, Report, Step, Verdict};
 use crate::presentation::label::shown;
 use crate::presentation::note::{Level, Note};
 use crate::presentation::text::{columns, wrapped};
@@ -15,9 +15,9 @@ pub fn table(report: &Report) -> String {
         out.push_str(&format!(": cluster {name}, control database {database}"));
     }
     out.push('\n');
-    if !report.members.is_empty() {
+    if !report.replicas.is_empty() {
         out.push_str("\nReplicas\n");
-        out.push_str(&columns("  ", &member_rows(&report.members)));
+        out.push_str(&columns("  ", &rows_of_replicas(&report.replicas)));
     }
     let (good, found): (Vec<&Note>, Vec<&Note>) =
         report.checks.iter().partition(|check| check.level == Level::Ok);
@@ -71,21 +71,21 @@ fn ran(step: &Step) -> String {
     text
 }
 
-fn member_rows(members: &[MemberView]) -> Vec<[String; 6]> {
+fn rows_of_replicas(replicas: &[ReplicaView]) -> Vec<[String; 6]> {
     let heading =
         ["REPLICA", "ENDPOINT", "SERVER", "VERSION", "CONTROL DB", "KEEPER ROOT"].map(str::to_owned);
-    let row = |member: &MemberView| {
+    let row = |replica: &ReplicaView| {
         let or_dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
         [
-            member.member.clone(),
-            member.endpoint.clone(),
-            short(&or_dash(&member.server)),
-            or_dash(&member.version),
-            or_dash(&member.control_database),
-            short(&or_dash(&member.facade)),
+            replica.replica.clone(),
+            replica.endpoint.clone(),
+            short(&or_dash(&replica.server)),
+            or_dash(&replica.version),
+            or_dash(&replica.control_database),
+            short(&or_dash(&replica.control_table)),
         ]
     };
-    std::iter::once(heading).chain(members.iter().map(row)).collect()
+    std::iter::once(heading).chain(replicas.iter().map(row)).collect()
 }
 
 /// As far as eyes compare it.

@@ -12,7 +12,7 @@ use crate::presentation::note::{Level, Note};
 use crate::wait::Wait;
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
 use publication_protocol::driver::ports::Environment;
-use publication_protocol::observation::inventory::{Inventory, Member};
+use publication_protocol::observation::inventory::{Inventory, Replica};
 use publication_protocol::observation::queue::{QueueDoubt, QueueView, Sought, view};
 use publication_protocol::record::RawRow;
 use publication_protocol::types::canonical::{Canonical, Digest};
@@ -47,7 +47,7 @@ struct Run<'a> {
     tables: ScratchTables,
     ddl: DistributedDdl,
     inventory: &'a Inventory,
-    first: &'a Member,
+    first: &'a Replica,
     operation: Digest,
     /// Drops of what may be there.
     owed: Vec<ScratchStep>,
@@ -57,7 +57,7 @@ struct Run<'a> {
 
 /// Runs both parts, whatever the first gives, and removes the tables, also when it is interrupted.
 pub(super) async fn run(connection: &Arc<Connection>, ddl: DistributedDdl, inventory: &Inventory) -> Done {
-    let Some(first) = inventory.members.first() else { return Done::default() };
+    let Some(first) = inventory.replicas.first() else { return Done::default() };
     let scratch = Scratch::draw(connection.control_database(), ddl.control_cluster(), &System.random());
     let operation =
         scratch.names().iter().fold(Canonical::new("selftest/v1"), |d, name| d.text(name)).digest();
@@ -256,11 +256,11 @@ impl Run<'_> {
                     return Ok(binding.entry);
                 }
                 Ok(QueueView::Terminal { receipt, .. }) => {
-                    let codes = self.inventory.members.iter().map(|member| {
+                    let codes = self.inventory.replicas.iter().map(|replica| {
                         format!(
                             "{} code {}",
-                            self.inventory.name_of(member),
-                            receipt.codes.get(&member.server_uuid).unwrap_or(&0)
+                            self.inventory.name_of(replica),
+                            receipt.codes.get(&replica.server_uuid).unwrap_or(&0)
                         )
                     });
                     let codes = codes.collect::<Vec<_>>().join(", ");

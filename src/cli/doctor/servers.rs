@@ -5,8 +5,8 @@ use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::checkup::Checkup;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::cluster_access::examination::{
-    Capability, among_members, control_is_replicated, facade_facts, inventory_of, member_of,
-    missing_capabilities,
+    Capability, among_replicas, control_is_replicated, control_table_facts, inventory_of,
+    missing_capabilities, replica_of,
 };
 use crate::cluster_access::scopes;
 use crate::cluster_access::status::stage;
@@ -15,7 +15,8 @@ use crate::presentation::note::{Level, Note};
 use publication_protocol::admission::preflight::rights::Grantee;
 use publication_protocol::admission::preflight::{self, FailedRead, versions};
 use publication_protocol::authority::control_table::{
-    Bootstraps, FACADE_TABLE, FacadeBinding, FacadeDecision, FacadeMemory, bootstraps, decide,
+    Bootstraps, CONTROL_TABLE_NAME, ControlTableBinding, ControlTableDecision, ControlTableMemory,
+    bootstraps, decide,
 };
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::driver::bootstrap::Stage;
@@ -65,7 +66,7 @@ pub(super) fn judge(seen: &Seen, object: &PublicationCluster, told: &mut Told) {
     }
     let inventory = topology(seen, object, &servers, told);
     alone(object, &servers, told);
-    facade(seen, object, &servers, inventory.as_ref(), told);
+    control_table(seen, object, &servers, inventory.as_ref(), told);
     binding(seen, inventory.as_ref(), told);
     match &seen.checkup {
         Some(checkup) => {
@@ -76,7 +77,7 @@ pub(super) fn judge(seen: &Seen, object: &PublicationCluster, told: &mut Told) {
     }
 }
 
-/// One member that is silent while another answers holds every publication up; if none answers, it may be the way
+/// One replica that is silent while another answers holds every publication up; if none answers, it may be the way
 /// from here.
 fn endpoints(seen: &Seen, servers: &[ServerProbe], told: &mut Told) {
     let failed =
@@ -115,7 +116,7 @@ fn topology(
     let direct = inventory.ok()?;
     match &seen.through {
         Some(through) => {
-            told.judged(CONNECTIONS, "B-2", among_members(object, &direct, through).err(), || {
+            told.judged(CONNECTIONS, "B-2", among_replicas(object, &direct, through).err(), || {
                 "the replicas reach each other, and are the servers behind the endpoints".to_owned()
             });
         }
@@ -125,11 +126,11 @@ fn topology(
 }
 
 fn shape(inventory: &Inventory) -> String {
-    match (inventory.shards().len(), inventory.members.len()) {
+    match (inventory.shards().len(), inventory.replicas.len()) {
         (_, 1) => "the cluster is one server".to_owned(),
-        (1, members) => format!("every replica reports one shard with the same {members} replicas"),
-        (shards, members) => {
-            format!("every replica reports the same {shards} shards with {members} replicas in all")
+        (1, replicas) => format!("every replica reports one shard with the same {replicas} replicas"),
+        (shards, replicas) => {
+            format!("every replica reports the same {shards} shards with {replicas} replicas in all")
         }
     }
 }
@@ -157,8 +158,8 @@ fn alone(object: &PublicationCluster, servers: &[ServerProbe], told: &mut Told) 
             ..named(check, finding, false)
         }));
     }
-    let each: Vec<(String, &str)> = servers.iter().map(|s| (member_of(s), s.version.as_str())).collect();
-    let mixed = versions::mixed(each.iter().map(|(member, version)| (member.as_str(), *version)));
+    let each: Vec<(String, &str)> = servers.iter().map(|s| (replica_of(s), s.version.as_str())).collect();
+    let mixed = versions::mixed(each.iter().map(|(replica, version)| (replica.as_str(), *version)));
     match mixed {
         Some(finding) => {
             let mut check = named("versions", &finding, false);
@@ -195,7 +196,7 @@ fn remedy(missing: Capability, database: &str) -> String {
     }
 }
 
-fn facade(
+fn control_table(
     seen: &Seen,
     object: &PublicationCluster,
     servers: &[ServerProbe],
@@ -206,46 +207,47 @@ fn facade(
         return told.unchecked.push(CONTROL_TABLE);
     }
     let status = object.status.clone().unwrap_or_default();
-    let root = status.facade_root.clone().and_then(|root| RootId::try_from(root).ok());
-    let memory = FacadeMemory { root, was_ready: stage(&status) != Stage::Creating };
+    let root = status.control_table_root.clone().and_then(|root| RootId::try_from(root).ok());
+    let memory = ControlTableMemory { root, was_ready: stage(&status) != Stage::Creating };
     let database = &object.spec.control_database;
-    let facts = facade_facts(database, servers);
+    let facts = control_table_facts(database, servers);
     let wait = |message: String| Some(Rule::B6.waits(ErrorCode::AuthorityUnavailable, message));
     let (finding, root) = match decide(database, &facts, memory) {
         // As the operator has it: a new object waits until the statement came through (B-4).
-        FacadeDecision::Ready(root) => match inventory.map(|of| bootstraps(root, &seen.entries, of)) {
-            Some(Bootstraps::Open(members)) if stage(&status) != Stage::Proven => (
+        ControlTableDecision::Ready(root) => match inventory.map(|of| bootstraps(root, &seen.entries, of)) {
+            Some(Bootstraps::Open(replicas)) if stage(&status) != Stage::Proven => (
                 wait(format!(
                     "the CREATE TABLE of the control table has not finished on {}",
-                    members.join(", ")
+                    replicas.join(", ")
                 )),
                 None,
             ),
             _ => (None, Some(root)),
         },
-        FacadeDecision::Blocked(finding) => (Some(finding), None),
-        FacadeDecision::Lost => {
+        ControlTableDecision::Blocked(finding) => (Some(finding), None),
+        ControlTableDecision::Lost => {
             let lost = BTreeSet::from_iter(root);
             let accepted = accepted(&object.spec.accept_authority_loss, &lost);
             let message = "the control table is lost and spec.acceptAuthorityLoss accepts the loss. The conditions of the PublicationCluster show what the operator is waiting for";
             (accepted.err().or_else(|| wait(message.to_owned())), None)
         }
-        FacadeDecision::Draw => (
+        ControlTableDecision::Draw => (
             wait(
                 "the control table does not exist yet. The operator will choose a Keeper root and create it"
                     .to_owned(),
             ),
             None,
         ),
-        FacadeDecision::Create(root) => {
-            let without = facts.iter().filter(|fact| fact.tables.is_empty()).map(|fact| fact.member.as_str());
+        ControlTableDecision::Create(root) => {
+            let without =
+                facts.iter().filter(|fact| fact.tables.is_empty()).map(|fact| fact.replica.as_str());
             let without = without.collect::<Vec<_>>().join(", ");
             let missing = format!("the control table is missing on {without}");
             let earlier = inventory.map(|inventory| bootstraps(root, &seen.entries, inventory));
             let finding = match earlier {
                 Some(Bootstraps::Failed(finding)) => Some(finding),
-                Some(Bootstraps::Open(members)) => {
-                    wait(format!("{missing}. Its CREATE TABLE has not finished on {}", members.join(", ")))
+                Some(Bootstraps::Open(replicas)) => {
+                    wait(format!("{missing}. Its CREATE TABLE has not finished on {}", replicas.join(", ")))
                 }
                 _ => wait(format!("{missing}. The operator will create it there with Keeper root {root}")),
             };
@@ -260,7 +262,7 @@ fn facade(
     }
     told.judged(CONTROL_TABLE, "B-5", finding, || {
         let root = root.map(|root| root.to_string()).unwrap_or_default();
-        format!("{database}.{FACADE_TABLE} is the same on every replica, Keeper root {root}")
+        format!("{database}.{CONTROL_TABLE_NAME} is the same on every replica, Keeper root {root}")
     });
 }
 
@@ -270,7 +272,7 @@ fn binding(seen: &Seen, inventory: Option<&Inventory>, told: &mut Told) {
     };
     let missing = read.failures.iter().any(|(_, failure)| *failure == ReadFailure::NoTable);
     if missing {
-        // Said of the facade already.
+        // Said of the control table already.
         told.unchecked.push("binding");
         return;
     }
@@ -294,20 +296,21 @@ fn bound(read: &AuthorityRead, inventory: &Inventory) -> Vec<Finding> {
             format!("an older version of the control table's binding row was read on {}", stale.join(", "));
         Rule::C13.waits(ErrorCode::AuthorityUnavailable, message)
     });
-    FacadeBinding::of(inventory).matches(&newest.row).err().into_iter().chain(stale).collect()
+    ControlTableBinding::of(inventory).matches(&newest.row).err().into_iter().chain(stale).collect()
 }
 
 fn grants(checkup: &Checkup, object: &PublicationCluster, servers: &[ServerProbe], told: &mut Told) {
-    let member = |server: &ServerUuid| {
+    let replica = |server: &ServerUuid| {
         let found = servers.iter().find(|probe| probe.server_uuid == *server);
-        found.map_or_else(|| server.to_string(), member_of)
+        found.map_or_else(|| server.to_string(), replica_of)
     };
-    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
+    let control_table =
+        TableName { database: object.spec.control_database.clone(), table: CONTROL_TABLE_NAME.to_owned() };
     let databases = scopes(object);
-    let to = Grantee { user: None, databases: &databases, facade: &facade };
+    let to = Grantee { user: None, databases: &databases, control_table: &control_table };
     let findings = checkup.grants.iter().flat_map(|answer| match answer {
         Ok((server, grants)) => {
-            preflight::cluster_rights(&to, !control_is_replicated(servers), grants, &member(server))
+            preflight::cluster_rights(&to, !control_is_replicated(servers), grants, &replica(server))
         }
         Err(failed) => unread(failed, &to).into_iter().collect(),
     });

@@ -7,7 +7,7 @@ use crate::cli::installer::Installer;
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::checkup::server_settings;
 use crate::clickhouse::catalog::survey::Surveyor;
-use crate::cluster_access::examination::member_of;
+use crate::cluster_access::examination::replica_of;
 use crate::presentation::note::{Level, Note};
 use publication_protocol::admission::preflight::server_settings::Difference;
 use publication_protocol::types::code::ErrorCode;
@@ -27,10 +27,10 @@ pub(super) fn internal_replication(object: &PublicationCluster) -> Option<Note> 
 /// Warns of each setting that differs and decides what a table's definition means (B-4).
 pub(super) async fn differences(connection: &Connection, seen: &Seen) -> Vec<Note> {
     let (settings, servers) = (server_settings(connection).await, seen.servers());
-    let members = Vec::from_iter(servers.iter().map(member_of));
-    let each = members.iter().zip(&servers);
+    let replicas = Vec::from_iter(servers.iter().map(replica_of));
+    let each = replicas.iter().zip(&servers);
     let each =
-        each.filter_map(|(member, server)| Some((member.as_str(), settings.get(&server.server_uuid)?)));
+        each.filter_map(|(replica, server)| Some((replica.as_str(), settings.get(&server.server_uuid)?)));
     Difference::all(&Vec::from_iter(each)).iter().map(|it| named(CHECK, &it.warning(), false)).collect()
 }
 
@@ -40,8 +40,8 @@ pub(super) async fn keeper_map(connection: &Connection, seen: &Seen) -> Option<N
     // KeeperMap refuses a CREATE with this code on a server without the prefix.
     seen.entries.iter().find(|row| row.entry == *last && row.exception_code == Some(BAD_ARGUMENTS.into()))?;
     let mut servers = connection.endpoints().iter().zip(&seen.probes);
-    let (endpoint, _) =
-        servers.find(|(_, probe)| probe.answer.as_ref().is_ok_and(|server| server.facades.is_empty()))?;
+    let (endpoint, _) = servers
+        .find(|(_, probe)| probe.answer.as_ref().is_ok_and(|server| server.control_tables.is_empty()))?;
     let marks = Surveyor { connection, endpoint }.marks().await.unwrap_or_default();
     let message = "keeper_map_path_prefix was not set on every server when the operator last tried to create its control table";
     let note = named(CHECK, &Rule::B4.blocks(ErrorCode::CapabilityMissing, message), false);

@@ -35,9 +35,9 @@ pub(super) async fn checks(
         notes.push(plain(level, CHECK, Rule::B8.id(), error.message(), Some(error.remedy())));
     }
     for row in replicas(connection).await {
-        let member = inventory.members.iter().find(|member| member.server_uuid.as_str() == row.server);
-        let Some(member) = member.filter(|_| is_allowed(&row.db)) else { continue };
-        let (table, server) = (format!("{}.{}", row.db, row.name), inventory.name_of(member));
+        let replica = inventory.replicas.iter().find(|replica| replica.server_uuid.as_str() == row.server);
+        let Some(replica) = replica.filter(|_| is_allowed(&row.db)) else { continue };
+        let (table, server) = (format!("{}.{}", row.db, row.name), inventory.name_of(replica));
         if row.read_only != 0 {
             notes.push(plain(
                 Level::Wait,
@@ -47,8 +47,9 @@ pub(super) async fn checks(
                 Some(READ_ONLY),
             ));
         }
-        let (path, other) =
-            first_in_shard.entry((member.shard, table.clone())).or_insert((row.path.clone(), server.clone()));
+        let (path, other) = first_in_shard
+            .entry((replica.shard, table.clone()))
+            .or_insert((row.path.clone(), server.clone()));
         if *path != row.path && published.contains(&table) {
             let message = format!(
                 "{table} is another table on {server} than on {other}, so one of them serves outdated rows"
@@ -64,9 +65,9 @@ async fn published(connection: &Connection) -> BTreeSet<String> {
     let listed = records::list(connection).await.unwrap_or_default();
     let keys: Vec<&str> = listed.keys().map(String::as_str).collect();
     let mut targets = BTreeSet::new();
-    let read = records::read(connection, &keys, |slot| {
-        let names = &slot.record.payload.names;
-        if slot.record.phase.is_final() {
+    let read = records::read(connection, &keys, |stored| {
+        let names = &stored.record.payload.names;
+        if stored.record.phase.is_final() {
             targets.insert(format!("{}.{}", names.database, names.target));
         }
     });

@@ -42,7 +42,7 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
         }
     };
     let is_swapping = |it: &&ClusterPublication| {
-        it.holds_slot()
+        it.holds_record()
             && !it.is_finished()
             && it.status.as_ref().is_some_and(|status| status.dispatch_time.is_some())
     };
@@ -60,10 +60,10 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
 async fn of_record(which: &Which, table: Table, objects: &[ClusterPublication]) -> Result<History, Stop> {
     let ClusterRef { name, namespace } = table.cluster_ref();
     let cluster = Cluster::open(&At { cluster: name, namespace, access: which.access.clone() }).await?;
-    let Found::Slot(seen) = find(&cluster, &table.database, &table.target).await? else {
+    let Found::StoredRecord(seen) = find(&cluster, &table.database, &table.target).await? else {
         return Err(Stop::Refused(format!("{} has never been published on {}", table.name(), table.cluster)));
     };
-    let record = &seen.slot.record;
+    let record = &seen.stored.record;
     let ended =
         if record.phase.is_final() { record.recent_with_self(0) } else { record.payload.recent.clone() };
     let last = ended.iter().rev().find(|recent| recent.ending == Ending::Completed);
@@ -75,7 +75,7 @@ async fn of_record(which: &Which, table: Table, objects: &[ClusterPublication]) 
         let mut statuses = objects.iter().flat_map(|object| &object.status);
         statuses.find(|status| last.is_some() && status.operation_id == last).and_then(uuid)
     };
-    let mut live = seen.members.members.iter().filter_map(|it| it.tables.get(&table.target)?.identity());
+    let mut live = seen.replicas.replicas.iter().filter_map(|it| it.tables.get(&table.target)?.identity());
     if record.phase.is_final() && its_table.is_some_and(|own| live.all(|it| it.uuid.as_str() != own)) {
         note(&format!(
             "warning: {} is not the table of the last publication in its Keeper record. One of the two was restored or replaced, see docs/operations/restores.md.",

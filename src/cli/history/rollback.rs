@@ -3,6 +3,7 @@
 use super::unreachable::Verdicts;
 use super::{Which, gather};
 use crate::api::{ClusterPublication, Restore, Retain};
+use crate::author::Session;
 use crate::cli::exit::{self, REFUSED};
 use crate::cli::failure::Stop;
 use crate::cli::named;
@@ -12,7 +13,7 @@ use crate::cli::printed::shell_word;
 use crate::cli::publish::{Connection, Place, adjust};
 use crate::cli::submit::{Options, Rows, Spec, Submission, duration};
 use crate::cli::target::Table;
-use crate::loader::{Adjustment, Reversal, Session, Target};
+use crate::loader::{Adjustment, Reversal, Target};
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX};

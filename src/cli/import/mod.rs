@@ -14,8 +14,10 @@ use super::publish::{Connection, Place};
 use super::submit::{self, Kube, duration};
 use super::target::{qualified, reference};
 use crate::api::ClusterRef;
-use crate::import::{Destination, Ending, Host, Import, Origin, Progress, Report, Risk, Scope, Wish};
-use crate::loader::Session;
+use crate::author::Session;
+use crate::import::{
+    Destination, Ending, Host, Import, ImportOptions, Origin, Progress, Report, Risk, Scope,
+};
 use publications::Publications;
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
@@ -103,7 +105,7 @@ impl Args {
     }
 
     /// Gives none for `--cancel`, which needs no source.
-    fn wish(&self) -> Result<Option<Wish>, Stop> {
+    fn options(&self) -> Result<Option<ImportOptions>, Stop> {
         let refused = |why: &str| Stop::Refused(why.to_owned());
         if self.cancel {
             return Ok(None);
@@ -141,19 +143,21 @@ impl Args {
         };
         // A scheduler keeps standard error in its log, where no row value belongs.
         let with_values = can_ask && std::io::stderr().is_terminal() && std::io::stdout().is_terminal();
-        Ok(Some(Wish { origin, scope, accepted: self.accept.clone(), with_values }))
+        Ok(Some(ImportOptions { origin, scope, accepted: self.accept.clone(), with_values }))
     }
 }
 
 pub(super) fn main(args: &Args) -> ExitCode {
-    let (wish, session) =
-        match args.wish().and_then(|wish| Ok((wish, args.connection.session_for("the import runs")?))) {
-            Ok(prepared) => prepared,
-            Err(Stop::Refused(why) | Stop::Unknown(why)) => return usage_error(&why),
-        };
+    let (options, session) = match args
+        .options()
+        .and_then(|options| Ok((options, args.connection.session_for("the import runs")?)))
+    {
+        Ok(prepared) => prepared,
+        Err(Stop::Refused(why) | Stop::Unknown(why)) => return usage_error(&why),
+    };
     exit::run(async {
         let mut report = Report::default();
-        let code = run(args, wish, session, &mut report).await.unwrap_or_else(|stop| {
+        let code = run(args, options, session, &mut report).await.unwrap_or_else(|stop| {
             let code = if matches!(stop, Stop::Refused(_)) { REFUSED } else { COULD_NOT_TELL };
             let (Stop::Refused(why) | Stop::Unknown(why)) = stop;
             report.errors.push(why);
@@ -180,7 +184,12 @@ struct Run<'a> {
     is_publishing: bool,
 }
 
-async fn run(args: &Args, wish: Option<Wish>, session: Session, report: &mut Report) -> Result<u8, Stop> {
+async fn run(
+    args: &Args,
+    options: Option<ImportOptions>,
+    session: Session,
+    report: &mut Report,
+) -> Result<u8, Stop> {
     let (begun, (database, _)) = (Instant::now(), args.names());
     let mut kube = Kube::connect(&args.access, args.namespace.as_ref()).await?;
     let (client, namespace) = (kube.client(), kube.namespace());
@@ -205,7 +214,7 @@ async fn run(args: &Args, wish: Option<Wish>, session: Session, report: &mut Rep
     };
     let mut import = None;
     let ended = tokio::select! {
-        ended = kube.unless_interrupted(run.steps(wish, &mut import)) => ended,
+        ended = kube.unless_interrupted(run.steps(options, &mut import)) => ended,
         never = destination.hold(), if !args.dry_run => match never {},
     };
     if !args.dry_run {
@@ -226,9 +235,13 @@ async fn run(args: &Args, wish: Option<Wish>, session: Session, report: &mut Rep
 
 impl<'a> Run<'a> {
     /// The import is left in `slot`, so that its tables are reported however this ends.
-    async fn steps(&mut self, wish: Option<Wish>, slot: &mut Option<Import<'a>>) -> Result<u8, Stop> {
-        let Some(wish) = wish else { return self.cancel().await };
-        let import = slot.insert(Import::connect(wish, self.destination, self.progress).await?);
+    async fn steps(
+        &mut self,
+        options: Option<ImportOptions>,
+        stored: &mut Option<Import<'a>>,
+    ) -> Result<u8, Stop> {
+        let Some(options) = options else { return self.cancel().await };
+        let import = stored.insert(Import::connect(options, self.destination, self.progress).await?);
         if !self.args.dry_run {
             self.destination.take_turn(&note).await?;
             let code = self.publications.await_earlier(self.report).await?;

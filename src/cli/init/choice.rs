@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 const LISTED_MAX: usize = 50;
 
-/// Lower is likelier; none if the server is not a member.
+/// Lower is likelier; none if the server is not a replica.
 fn rank(cluster: &KnownCluster) -> Option<u8> {
     cluster.rows.iter().find(|row| row.is_local)?;
     Some(match cluster.rows.as_slice() {
@@ -50,8 +50,8 @@ pub(super) fn choose<'a>(
 }
 
 fn listed(cluster: &KnownCluster) -> String {
-    let member = if rank(cluster).is_some() { "" } else { ", without this server" };
-    format!("\n  {}: {}{member}", printable(&cluster.name, 200), size(cluster))
+    let replica = if rank(cluster).is_some() { "" } else { ", without this server" };
+    format!("\n  {}: {}{replica}", printable(&cluster.name, 200), size(cluster))
 }
 
 /// Such as "4 servers in 2 shards".

@@ -4,8 +4,8 @@
 mod apply;
 mod choice;
 mod login;
-mod members;
 mod render;
+mod replicas;
 mod setup;
 
 use super::access::Access;
@@ -14,7 +14,7 @@ use super::failure::Failure;
 use super::output::put;
 use clap::{Args as ClapArgs, ValueHint};
 use login::{Address, Login, password};
-use publication_protocol::authority::control_table::FACADE_TABLE;
+use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -51,7 +51,7 @@ pub(super) struct Args {
     domain: Option<String>,
     /// URL of one server, to use instead of the derived one. Repeatable.
     #[arg(long = "member", value_name = "URL", help_heading = LOGIN)]
-    members: Vec<String>,
+    replicas: Vec<String>,
     /// Show a plan and ask, then create the users, grants, Secrets and PublicationCluster. It can be repeated.
     #[arg(long, group = "with_sql", help_heading = OUTPUT)]
     apply: bool,
@@ -148,7 +148,9 @@ fn request_table(name: &str) -> Result<String, &'static str> {
             "name the table without a database, in at most 63 letters, digits and inner underscores, a letter first",
         );
     }
-    (name != FACADE_TABLE).then(|| name.to_owned()).ok_or("that is the control table; choose another name")
+    (name != CONTROL_TABLE_NAME)
+        .then(|| name.to_owned())
+        .ok_or("that is the control table; choose another name")
 }
 
 /// What the PublicationCluster's schema takes as the name of a cluster or a database.
@@ -173,7 +175,7 @@ fn object_name(name: &str) -> Result<String, &'static str> {
 struct Given {
     login: Login,
     endpoint: Address,
-    members: Vec<Address>,
+    replicas: Vec<Address>,
     /// With `--sql`, there is one for each account.
     new_passwords: Vec<String>,
 }
@@ -188,9 +190,9 @@ fn given(args: &Args) -> Result<Given, String> {
         );
     }
     let endpoint = Address::parse("--url", &args.endpoint)?;
-    let members: Vec<Address> =
-        args.members.iter().map(|url| Address::parse("--member", url)).collect::<Result<_, _>>()?;
-    if members.iter().any(|member| member.tls != endpoint.tls) {
+    let replicas: Vec<Address> =
+        args.replicas.iter().map(|url| Address::parse("--member", url)).collect::<Result<_, _>>()?;
+    if replicas.iter().any(|replica| replica.tls != endpoint.tls) {
         return Err("--member: use the same scheme as --url".to_owned());
     }
     if !endpoint.tls && (args.ca_file.is_some() || args.client_cert.is_some()) {
@@ -204,7 +206,7 @@ fn given(args: &Args) -> Result<Given, String> {
     }
     let login = Login::of(args)?;
     let new_passwords = if args.sql { new_passwords(args)? } else { Vec::new() };
-    Ok(Given { login, endpoint, members, new_passwords })
+    Ok(Given { login, endpoint, replicas, new_passwords })
 }
 
 fn new_passwords(args: &Args) -> Result<Vec<String>, String> {

@@ -3,6 +3,7 @@
 use super::Account;
 use super::choice::size;
 use super::setup::Setup;
+use crate::cli::grant_statement::drop_repeated_engines;
 use crate::cli::password::create_user;
 use crate::cli::printed::as_typed;
 use crate::cli::{grants, request_grants};
@@ -55,9 +56,9 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
         ]);
     } else {
         lines.push("members:".to_owned());
-        for member in &setup.members {
-            let doubt = if member.server.is_ok() { "" } else { " # not verified" };
-            lines.push(format!("  - endpoint: {}{doubt}", quoted(&member.address.to_string())));
+        for replica in &setup.replicas {
+            let doubt = if replica.server.is_ok() { "" } else { " # not verified" };
+            lines.push(format!("  - endpoint: {}{doubt}", quoted(&replica.address.to_string())));
         }
     }
     lines.extend(
@@ -187,7 +188,7 @@ pub(super) fn all_grants(setup: &Setup<'_>) -> Vec<grants::Statement> {
         let table = TableName { database: setup.control_database.clone(), table: table.clone() };
         grants.extend(request_grants::of(entry, &table, user, setup.args.dbt));
     }
-    grants::drop_repeated_engines(&mut grants);
+    drop_repeated_engines(&mut grants);
     grants
 }
 

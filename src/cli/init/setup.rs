@@ -1,7 +1,7 @@
 //! From the servers' answers to everything that `init` prints.
 
 use super::choice::{choose, size};
-use super::members::{Member, Search, discovery, is_short};
+use super::replicas::{Replica, Search, discovery, is_short};
 use super::{Args, Given, clickhouse_name};
 use crate::api::PublicationCluster;
 use crate::cli::access::stated;
@@ -16,7 +16,7 @@ use crate::presentation::note::Level;
 use publication_protocol::observation::inventory::{accept_internal_replication_off, row_name};
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::finding::Severity;
-use publication_protocol::types::limits::MEMBERS_MAX;
+use publication_protocol::types::limits::REPLICAS_MAX;
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -29,8 +29,8 @@ pub(super) struct Setup<'a> {
     pub(super) args: &'a Args,
     pub(super) namespace: Option<String>,
     pub(super) cluster: KnownCluster,
-    pub(super) members: Vec<Member>,
-    /// The endpoint and the template, if one gives every member's address.
+    pub(super) replicas: Vec<Replica>,
+    /// The endpoint and the template, if one gives every replica's address.
     pub(super) discovery: Option<(String, String)>,
     pub(super) control_database: String,
     pub(super) databases: Vec<String>,
@@ -59,19 +59,19 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given, survey: &Survey) -
     let connection = given.login.connect(&given.endpoint, "", "")?;
     let surveyor = Surveyor { connection: &connection, endpoint: &given.endpoint.endpoint };
     let cluster = choose(&survey.clusters, args.cluster_name.as_deref())?;
-    if cluster.rows.len() > MEMBERS_MAX {
+    if cluster.rows.len() > REPLICAS_MAX {
         return Err(format!(
-            "the cluster has {}; at most {MEMBERS_MAX} servers are supported",
+            "the cluster has {}; at most {REPLICAS_MAX} servers are supported",
             size(cluster)
         ));
     }
     let ports = surveyor.http_ports(&cluster.name, given.endpoint.tls).await;
     let domain = args.domain.as_deref();
     let search = Search { given, cluster, control_database: CONTROL_DATABASE, domain, ports: &ports };
-    // Through a load balancer this may fail, and then only the members' own answers count.
+    // Through a load balancer this may fail, and then only the replicas' own answers count.
     let first = search.ask(&given.endpoint).await?.ok();
     let control_database = control_database(args, first.as_ref())?;
-    let members = Search { control_database: &control_database, ..search }.members().await?;
+    let replicas = Search { control_database: &control_database, ..search }.replicas().await?;
     let databases = databases(args, survey, &control_database)?;
     let missing = databases.iter().filter(|name| !survey.databases.contains(name));
     let access: Vec<_> = databases.iter().map(|name| json!({ "name": name })).collect();
@@ -84,8 +84,8 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given, survey: &Survey) -
         args,
         namespace: stated(args.namespace.as_ref()),
         cluster: cluster.clone(),
-        discovery: discovery(&given.endpoint, &members),
-        members,
+        discovery: discovery(&given.endpoint, &replicas),
+        replicas,
         new_databases: std::iter::once(&control_database).chain(missing).cloned().collect(),
         control_database,
         databases,
@@ -96,7 +96,7 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given, survey: &Survey) -
         object: PublicationCluster::new(&args.name, spec),
         notes: Vec::new(),
     };
-    setup.judge_members();
+    setup.judge_replicas();
     setup.judge_settings(survey);
     setup.plan_the_workload(given).await?;
     setup.notes.sort_by_key(|(level, _)| *level);
@@ -105,7 +105,8 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given, survey: &Survey) -
 
 /// B-5: servers have one control table, so an existing one decides.
 fn control_database(args: &Args, server: Option<&ServerProbe>) -> Result<String, String> {
-    let existing = server.and_then(|server| server.facades.first()).map(|facade| &facade.database);
+    let existing =
+        server.and_then(|server| server.control_tables.first()).map(|control_table| &control_table.database);
     match (&args.control_database, existing) {
         (Some(named), Some(existing)) if named != existing => Err(format!(
             "--control-database: this server already has a control table in {existing:?}; leave the option out"
@@ -149,23 +150,23 @@ impl Setup<'_> {
         }
     }
 
-    /// What the operator's own probe would refuse, as far as the members answered.
-    fn judge_members(&mut self) {
+    /// What the operator's own probe would refuse, as far as the replicas answered.
+    fn judge_replicas(&mut self) {
         let mut servers = Vec::new();
-        for member in &self.members {
-            match &member.server {
+        for replica in &self.replicas {
+            match &replica.server {
                 Ok(server) => servers.push(server.clone()),
                 Err(why) => {
                     let first = if self.args.apply { "" } else { "apply the manifest and " };
                     let note = format!(
                         "The endpoint of {} is not verified. {why}. If only pods can reach it, {first}the operator will verify it.",
-                        row_name(&self.cluster.rows, &member.row)
+                        row_name(&self.cluster.rows, &replica.row)
                     );
                     self.notes.push((Level::Unknown, note));
                 }
             }
         }
-        if servers.len() == self.members.len() {
+        if servers.len() == self.replicas.len() {
             servers.iter_mut().for_each(|server| accept_internal_replication_off(&mut server.view));
             self.notes
                 .extend(inventory_of(&self.object, &servers).err().map(|it| (Level::Block, it.message)));
@@ -178,10 +179,10 @@ impl Setup<'_> {
             let level = |severity| if severity == Severity::Warn { Level::Warn } else { Level::Block };
             self.notes.extend(missing.map(|(_, finding)| (level(finding.severity), finding.message)));
         }
-        if let Some(member) = self.members.iter().find(|member| is_short(&member.address.host)) {
+        if let Some(replica) = self.replicas.iter().find(|replica| is_short(&replica.address.host)) {
             let note = format!(
                 "Kubernetes resolves a name such as {} only in ClickHouse's own namespace. If the operator runs in another, pass --domain NAMESPACE.svc.",
-                member.address.host
+                replica.address.host
             );
             self.notes.push((Level::Warn, note));
         }
@@ -189,7 +190,7 @@ impl Setup<'_> {
 
     async fn plan_the_workload(&mut self, given: &Given) -> Result<(), String> {
         let Some(name) = &self.args.hold_writers else { return Ok(()) };
-        let answering = self.members.iter().filter(|it| it.server.is_ok()).map(|it| &it.address);
+        let answering = self.replicas.iter().filter(|it| it.server.is_ok()).map(|it| &it.address);
         let mut servers = Vec::new();
         for address in answering.chain([&given.endpoint]) {
             let found = scheduler(&given.login.connect(address, "", "")?, &address.endpoint).await;

@@ -4,7 +4,7 @@
 use super::At;
 use crate::api::PublicationCluster;
 use crate::cli::failure::Failure;
-use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, MemberProcesses, records};
+use crate::clickhouse::{Authority, Connection, DistributedDdl, ReplicaCatalog, ReplicaProcesses, records};
 use crate::cluster_access::credentials::{connect_as_caller, deadlines};
 use crate::cluster_access::no_cluster;
 use crate::environment::{System, now};
@@ -12,10 +12,10 @@ use kube::{Api, Client, ResourceExt};
 use publication_protocol::driver::Memory;
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::driver::verdict::{
-    ClusterInspection, ClusterName, Ports, SlotName, inspect, look_at_cluster,
+    ClusterInspection, ClusterName, Ports, RecordName, inspect, look_at_cluster,
 };
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk, Scope};
-use publication_protocol::record::Slot;
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk, Scope};
+use publication_protocol::record::StoredRecord;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::RootId;
@@ -26,7 +26,7 @@ use std::sync::Arc;
 /// The operator may write the record while we read the replicas.
 const LOOKS_MAX: usize = 3;
 
-/// A PublicationCluster and a connection to its members.
+/// A PublicationCluster and a connection to its replicas.
 pub(in crate::cli) struct Cluster {
     pub(in crate::cli) client: Client,
     pub(in crate::cli) object: PublicationCluster,
@@ -64,17 +64,17 @@ impl Cluster {
             control: Authority::new(Arc::clone(&self.connection)),
             catalog: self.catalog(),
             ddl: DistributedDdl::new(Arc::clone(&self.connection), Arc::new(now)),
-            processes: MemberProcesses::new(Arc::clone(&self.connection)),
+            processes: ReplicaProcesses::new(Arc::clone(&self.connection)),
         }
     }
 
-    pub(in crate::cli) fn catalog(&self) -> MemberCatalog {
-        MemberCatalog::new(Arc::clone(&self.connection))
+    pub(in crate::cli) fn catalog(&self) -> ReplicaCatalog {
+        ReplicaCatalog::new(Arc::clone(&self.connection))
     }
 
-    pub(in crate::cli) fn slot(&self, database: &str, target: &str) -> Result<SlotName, Failure> {
+    pub(in crate::cli) fn record_name(&self, database: &str, target: &str) -> Result<RecordName, Failure> {
         let spec = &self.object.spec;
-        Ok(SlotName {
+        Ok(RecordName {
             root: self.root()?,
             cluster: spec.cluster_name.clone(),
             database: database.to_owned(),
@@ -84,9 +84,9 @@ impl Cluster {
     }
 
     /// Everything that a verdict rests on. None if there is no record.
-    pub(in crate::cli) async fn look(&self, slot: &SlotName) -> Result<Option<Inspection>, Finding> {
+    pub(in crate::cli) async fn look(&self, stored: &RecordName) -> Result<Option<Inspection>, Finding> {
         let look = async || {
-            inspect(slot, deadlines(&self.object), &mut Memory::default(), &self.ports().lend()).await
+            inspect(stored, deadlines(&self.object), &mut Memory::default(), &self.ports().lend()).await
         };
         for _ in 1..LOOKS_MAX {
             match look().await {
@@ -98,14 +98,14 @@ impl Cluster {
     }
 
     /// The record alone, from any replica.
-    pub(in crate::cli) async fn record(&self, slot: &SlotName) -> Result<Slot, Failure> {
+    pub(in crate::cli) async fn record(&self, stored: &RecordName) -> Result<StoredRecord, Failure> {
         let mut found = None;
-        let keep = |slot| found = Some(slot);
-        records::read(&self.connection, &[slot.key().as_str()], keep).await.map_err(|f| told(&f))?;
+        let keep = |stored| found = Some(stored);
+        records::read(&self.connection, &[stored.key().as_str()], keep).await.map_err(|f| told(&f))?;
         Ok(found.ok_or("the Keeper record is gone or cannot be decoded")?)
     }
 
-    /// J-4 without a slot.
+    /// J-4 without a record.
     pub(in crate::cli) async fn binding(&self) -> Result<ClusterInspection, Failure> {
         let spec = &self.object.spec;
         let name = ClusterName {
@@ -118,7 +118,7 @@ impl Cluster {
     }
 
     pub(in crate::cli) fn root(&self) -> Result<RootId, Failure> {
-        let root = self.object.status.as_ref().and_then(|s| s.facade_root.clone());
+        let root = self.object.status.as_ref().and_then(|s| s.control_table_root.clone());
         let root = root.and_then(|root| RootId::try_from(root).ok());
         Ok(root.ok_or_else(|| format!("PublicationCluster {} has no control table yet (status.facadeRoot is empty). Run doctor to see why", self.name()))?)
     }
@@ -126,13 +126,13 @@ impl Cluster {
 
 struct Owned {
     control: Authority,
-    catalog: MemberCatalog,
+    catalog: ReplicaCatalog,
     ddl: DistributedDdl,
-    processes: MemberProcesses,
+    processes: ReplicaProcesses,
 }
 
 impl Owned {
-    fn lend(&self) -> Ports<'_, Authority, MemberCatalog, DistributedDdl, MemberProcesses, System> {
+    fn lend(&self) -> Ports<'_, Authority, ReplicaCatalog, DistributedDdl, ReplicaProcesses, System> {
         Ports {
             control: &self.control,
             catalog: &self.catalog,
@@ -146,19 +146,19 @@ impl Owned {
 /// What there is under a target's name.
 #[derive(Debug, Clone)]
 pub enum Found {
-    /// A slot, with everything that a verdict rests on.
-    Slot(Box<Inspection>),
-    /// Nothing was ever published there; what bears the name on each member.
-    NoSlot(MembersAnswer),
+    /// A record, with everything that a verdict rests on.
+    StoredRecord(Box<Inspection>),
+    /// Nothing was ever published there; what bears the name on each replica.
+    NoRecord(ReplicasAnswer),
 }
 
 /// Everything that is known under a target's name.
 pub(in crate::cli) async fn find(cluster: &Cluster, database: &str, target: &str) -> Result<Found, Failure> {
-    let name = cluster.slot(database, target)?;
+    let name = cluster.record_name(database, target)?;
     if let Some(seen) = cluster.look(&name).await.map_err(|f| told(&f))? {
-        return Ok(Found::Slot(Box::new(seen)));
+        return Ok(Found::StoredRecord(Box::new(seen)));
     }
-    let ask = MembersAsk {
+    let ask = ReplicasAsk {
         scope: Scope::Each,
         cluster: name.cluster,
         database: name.database,
@@ -166,7 +166,7 @@ pub(in crate::cli) async fn find(cluster: &Cluster, database: &str, target: &str
         health_of: None,
         count_of: None,
     };
-    Ok(Found::NoSlot(cluster.catalog().members(&ask).await))
+    Ok(Found::NoRecord(cluster.catalog().replicas(&ask).await))
 }
 
 /// Findings are worded for the operator, which tries again by itself. A command ends instead.

@@ -21,7 +21,7 @@ use std::process::ExitCode;
 
 /// Which PublicationCluster.
 #[derive(Debug, Clone, ClapArgs)]
-pub struct At {
+pub(crate) struct At {
     /// The PublicationCluster. A NAMESPACE here counts instead of --namespace.
     #[arg(long, value_name = "[NAMESPACE/]NAME")]
     pub(super) cluster: String,
@@ -67,7 +67,7 @@ impl At {
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 #[command(mut_args = At::optional)]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     at: At,
     #[command(flatten)]

@@ -1,41 +1,40 @@
 //! What `inspect` says, as data. Tokens and fences stay between record and queue: they are shown by digest, or not.
 
 use super::Found;
-use super::unknown::{WithoutSlot, bearers};
+use super::unknown::{WithoutRecord, bearers};
 use crate::presentation::label::Label;
 use publication_protocol::observation::generation::{NotAGeneration, TableFact};
-use publication_protocol::observation::members::MemberAnswer;
 use publication_protocol::observation::queue::{HostResult, QueueView};
-use publication_protocol::record::{Dispatch, MemberTables, Record};
-use publication_protocol::strategy::exchange::replica::{MemberState, observe};
+use publication_protocol::observation::replicas::ReplicaAnswer;
+use publication_protocol::record::{Dispatch, Record, ReplicaTables};
+use publication_protocol::strategy::exchange::replica::{ReplicaState, observe};
 use publication_protocol::verdict::Inspection;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// One slot.
+/// One record.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
     /// Namespace and name of the PublicationCluster.
     pub cluster: String,
-    /// Database.
     pub database: String,
-    /// Target.
     pub target: String,
     /// None: nothing was ever published there.
-    pub slot: Option<Slot>,
-    /// What the members say of the name where there is no slot, and so no fence.
+    #[serde(rename = "slot")]
+    pub stored: Option<StoredRecord>,
+    /// What the replicas say of the name where there is no record, and so no fence.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub without_slot: Option<WithoutSlot>,
+    #[serde(rename = "withoutSlot")]
+    pub without_record: Option<WithoutRecord>,
 }
 
 /// The record, and what was found with it.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Slot {
-    /// Phase.
+pub struct StoredRecord {
     pub phase: String,
-    /// Operation that holds the slot.
+    /// Operation that holds the record.
     pub operation: String,
     /// `_version` of the row.
     pub version: u64,
@@ -55,8 +54,9 @@ pub struct Slot {
     pub dispatches: Vec<Sent>,
     /// Names that a late statement might still move.
     pub fences: Vec<Fenced>,
-    /// Every bound member, and servers that are none.
-    pub members: Vec<Seen>,
+    /// Every bound replica, and servers that are none.
+    #[serde(rename = "members")]
+    pub replicas: Vec<Seen>,
     /// Digest of the bound inventory.
     pub inventory_digest: String,
     /// How the cluster differs from the bound inventory.
@@ -75,7 +75,6 @@ pub struct Slot {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Sent {
-    /// Its epoch.
     pub epoch: u64,
     /// publish, retire or drop.
     pub action: String,
@@ -87,7 +86,7 @@ pub struct Sent {
     pub entry: Option<String>,
     /// What is known of it, and from where.
     pub result: String,
-    /// By member.
+    /// By replica.
     pub hosts: BTreeMap<String, String>,
 }
 
@@ -95,22 +94,21 @@ pub struct Sent {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Fenced {
-    /// The name.
     pub name: String,
     /// Operation of the dispatch that is not accounted for.
     pub operation: String,
-    /// Its epoch.
     pub epoch: u64,
     /// Rows of its entry in the queue: entry, host, status.
     pub queue: Vec<String>,
 }
 
-/// A member.
+/// A replica.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Seen {
     /// How it is named.
-    pub member: String,
+    #[serde(rename = "member")]
+    pub replica: String,
     /// State, or why it has none.
     pub state: String,
     /// What each name is there.
@@ -121,7 +119,6 @@ pub struct Seen {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Recent {
-    /// The operation.
     pub operation: String,
     /// Candidate's name.
     pub candidate: String,
@@ -133,27 +130,27 @@ pub struct Recent {
 
 /// The report of what was read.
 pub fn of(cluster: String, database: &str, target: &str, found: &Found) -> Report {
-    let (slot, without_slot) = match found {
-        Found::Slot(seen) => (Some(slot(seen)), None),
-        Found::NoSlot(answer) => (None, Some(bearers(target, answer))),
+    let (stored, without_record) = match found {
+        Found::StoredRecord(seen) => (Some(stored(seen)), None),
+        Found::NoRecord(answer) => (None, Some(bearers(target, answer))),
     };
-    Report { cluster, database: database.to_owned(), target: target.to_owned(), slot, without_slot }
+    Report { cluster, database: database.to_owned(), target: target.to_owned(), stored, without_record }
 }
 
-fn slot(seen: &Inspection) -> Slot {
-    let record = &seen.slot.record;
+fn stored(seen: &Inspection) -> StoredRecord {
+    let record = &seen.stored.record;
     let p = &record.payload;
-    let (states, drift) = observe(record, &seen.members);
+    let (states, drift) = observe(record, &seen.replicas);
     let recent = p.recent.iter().map(|r| Recent {
         operation: r.operation.to_string(),
         candidate: r.candidate.clone(),
         ending: format!("{:?}", r.ending),
         version: r.final_version,
     });
-    Slot {
+    StoredRecord {
         phase: record.phase.to_string(),
         operation: record.operation.to_string(),
-        version: seen.slot.version,
+        version: seen.stored.version,
         epoch: record.epoch,
         owner: format!("{}/{} ({})", p.owner.namespace, p.owner.name, p.owner.uid),
         kubernetes_cluster: p.owner.kube_uid.clone(),
@@ -162,7 +159,7 @@ fn slot(seen: &Inspection) -> Slot {
         desired: p.desired.uuid.to_string(),
         dispatches: p.dispatches.iter().map(|d| sent(record, d, seen)).collect(),
         fences: fences(seen),
-        members: members(seen, &states),
+        replicas: replicas(seen, &states),
         inventory_digest: record.cluster().digest().to_string(),
         drift: drift.map(|d| d.0),
         inventory_now: seen.inventory.as_ref().ok().map(|i| i.digest().to_string()),
@@ -175,7 +172,7 @@ fn slot(seen: &Inspection) -> Slot {
 fn sent(record: &Record, dispatch: &Dispatch, seen: &Inspection) -> Sent {
     let name = |server: &publication_protocol::types::identity::ServerUuid| {
         let inventory = &record.payload.inventory;
-        inventory.by_uuid(server).map_or_else(|| server.to_string(), |member| inventory.name_of(member))
+        inventory.by_uuid(server).map_or_else(|| server.to_string(), |replica| inventory.name_of(replica))
     };
     let view = seen.rows.as_deref().map(|rows| record.queue_view(dispatch, rows));
     let codes = |codes: &BTreeMap<_, u32>| {
@@ -227,14 +224,14 @@ fn word(result: HostResult) -> String {
 
 fn fences(seen: &Inspection) -> Vec<Fenced> {
     let rows = seen.rows.as_deref().unwrap_or_default();
-    let record = &seen.slot.record;
+    let record = &seen.stored.record;
     let fence = |fence: publication_protocol::record::Fence| {
         let own = rows.iter().filter(|row| row.token == fence.token.as_str());
         let queue = own.map(|row| {
             let host = row.host.as_deref().unwrap_or("?");
             let known = row.port.and_then(|port| record.payload.inventory.by_endpoint(host, port));
             let host =
-                known.map_or_else(|| host.to_owned(), |member| record.payload.inventory.name_of(member));
+                known.map_or_else(|| host.to_owned(), |replica| record.payload.inventory.name_of(replica));
             format!("{} on {host}: {}", row.entry, row.status.as_deref().unwrap_or("no status"))
         });
         Fenced {
@@ -249,26 +246,26 @@ fn fences(seen: &Inspection) -> Vec<Fenced> {
     fences.into_iter().map(fence).collect()
 }
 
-fn members(
+fn replicas(
     seen: &Inspection,
-    states: &BTreeMap<publication_protocol::types::identity::ServerUuid, MemberState>,
+    states: &BTreeMap<publication_protocol::types::identity::ServerUuid, ReplicaState>,
 ) -> Vec<Seen> {
-    let record = &seen.slot.record;
+    let record = &seen.stored.record;
     let inventory = &record.payload.inventory;
     let cluster = record.cluster();
     let others = record.extension.placement.as_ref().filter(|_| record.open_transition().is_none());
     let others = others.map(|placement| placement.others_in(&cluster)).unwrap_or_default();
     let mut all: Vec<Seen> = others
         .holders(inventory)
-        .members
+        .replicas
         .iter()
-        .map(|member| {
-            let answer = seen.members.members.iter().find(|a| a.server_uuid == member.server_uuid);
+        .map(|replica| {
+            let answer = seen.replicas.replicas.iter().find(|a| a.server_uuid == replica.server_uuid);
             Seen {
-                member: inventory.name_of(member),
-                state: match states.get(&member.server_uuid).unwrap_or(&MemberState::Unobserved) {
+                replica: inventory.name_of(replica),
+                state: match states.get(&replica.server_uuid).unwrap_or(&ReplicaState::Unobserved) {
                     // F: of an operation that is over the tables need not tell anything any more.
-                    seen if record.phase.is_final() && *seen != MemberState::Unobserved => {
+                    seen if record.phase.is_final() && *seen != ReplicaState::Unobserved => {
                         Label::Responds.into()
                     }
                     seen => state(seen),
@@ -277,32 +274,32 @@ fn members(
             }
         })
         .collect();
-    all.extend(others.members().iter().map(|member| {
-        let answer = seen.members.members.iter().find(|a| a.server_uuid == member.server_uuid);
+    all.extend(others.replicas().iter().map(|replica| {
+        let answer = seen.replicas.replicas.iter().find(|a| a.server_uuid == replica.server_uuid);
         let mut tables = answer.map(|a| tables(record, a)).unwrap_or_default();
         // In a move, a holder speaks for the others about the target.
         tables.retain(|name, what| {
             what != "absent" && !(record.is_move() && *name == record.payload.names.target)
         });
-        Seen { member: cluster.name_of(member), state: "not a holder".to_owned(), tables }
+        Seen { replica: cluster.name_of(replica), state: "not a holder".to_owned(), tables }
     }));
-    let strangers = seen.members.members.iter().filter(|a| cluster.by_uuid(&a.server_uuid).is_none());
+    let strangers = seen.replicas.replicas.iter().filter(|a| cluster.by_uuid(&a.server_uuid).is_none());
     all.extend(strangers.map(|answer| Seen {
-        member: format!("server {}", answer.server_uuid),
+        replica: format!("server {}", answer.server_uuid),
         state: Label::NotRecorded.into(),
         tables: tables(record, answer),
     }));
     all
 }
 
-fn state(state: &MemberState) -> String {
+fn state(state: &ReplicaState) -> String {
     match state {
-        MemberState::Unknown(mismatch) => format!("Unknown ({}: {:?})", mismatch.name, mismatch.found),
+        ReplicaState::Unknown(mismatch) => format!("Unknown ({}: {:?})", mismatch.name, mismatch.found),
         other => other.as_str().to_owned(),
     }
 }
 
-fn tables(record: &Record, answer: &MemberAnswer) -> BTreeMap<String, String> {
+fn tables(record: &Record, answer: &ReplicaAnswer) -> BTreeMap<String, String> {
     let own = record.tables_of(&answer.server_uuid);
     record
         .table_names()
@@ -311,7 +308,7 @@ fn tables(record: &Record, answer: &MemberAnswer) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn what(own: &MemberTables, fact: Option<&TableFact>) -> String {
+fn what(own: &ReplicaTables, fact: Option<&TableFact>) -> String {
     let (old, desired) = (own.predecessor.as_ref(), &own.desired);
     match fact {
         None => Label::NotReported.into(),

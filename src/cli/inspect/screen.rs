@@ -1,7 +1,7 @@
 //! The report for people.
 
-use super::report::{Report, Slot};
-use super::unknown::WithoutSlot;
+use super::report::{Report, StoredRecord};
+use super::unknown::WithoutRecord;
 use crate::presentation::label::shown;
 use crate::presentation::text::columns;
 use std::fmt::Write;
@@ -9,16 +9,16 @@ use std::fmt::Write;
 /// The whole screen.
 pub fn table(report: &Report) -> String {
     let mut out = format!("{}.{} on {}\n", report.database, report.target, report.cluster);
-    if let Some(slot) = &report.slot {
-        sections(&mut out, slot);
+    if let Some(stored) = &report.stored {
+        sections(&mut out, stored);
     }
-    if let Some(found) = &report.without_slot {
-        without_slot(&mut out, report, found);
+    if let Some(found) = &report.without_record {
+        without_record(&mut out, report, found);
     }
     out
 }
 
-fn without_slot(out: &mut String, report: &Report, found: &WithoutSlot) {
+fn without_record(out: &mut String, report: &Report, found: &WithoutRecord) {
     let who = if found.silent.is_empty() { "any replica" } else { "any replica that responds" };
     if found.unknown {
         let what = if found.no_database {
@@ -35,7 +35,7 @@ fn without_slot(out: &mut String, report: &Report, found: &WithoutSlot) {
              (AUTHORITY_LOST). The table on each replica:\n",
         );
         let rows: Vec<[String; 2]> =
-            found.tables.iter().map(|(member, what)| [member.clone(), shown(what).to_owned()]).collect();
+            found.tables.iter().map(|(replica, what)| [replica.clone(), shown(what).to_owned()]).collect();
         out.push_str(&columns("  ", &rows));
     }
     if !found.silent.is_empty() {
@@ -43,24 +43,24 @@ fn without_slot(out: &mut String, report: &Report, found: &WithoutSlot) {
     }
 }
 
-fn sections(out: &mut String, slot: &Slot) {
+fn sections(out: &mut String, stored: &StoredRecord) {
     out.push_str("\nKeeper record\n");
     let pairs = [
-        ("phase", slot.phase.clone()),
-        ("operation", slot.operation.clone()),
-        ("version", format!("{}, epoch {}", slot.version, slot.epoch)),
-        ("requested by", slot.owner.clone()),
-        ("candidate", slot.candidate.clone()),
-        ("old table", slot.predecessor.clone().unwrap_or_else(|| "none: the target did not exist".into())),
-        ("new table", slot.desired.clone()),
+        ("phase", stored.phase.clone()),
+        ("operation", stored.operation.clone()),
+        ("version", format!("{}, epoch {}", stored.version, stored.epoch)),
+        ("requested by", stored.owner.clone()),
+        ("candidate", stored.candidate.clone()),
+        ("old table", stored.predecessor.clone().unwrap_or_else(|| "none: the target did not exist".into())),
+        ("new table", stored.desired.clone()),
     ];
     out.push_str(&columns("  ", &pairs.map(|(name, value)| [name.to_owned(), value])));
-    members(out, slot);
-    dispatches(out, slot);
-    fences(out, slot);
-    if !slot.recent.is_empty() {
+    replicas(out, stored);
+    dispatches(out, stored);
+    fences(out, stored);
+    if !stored.recent.is_empty() {
         out.push_str("\nEarlier operations, newest first\n");
-        let rows: Vec<[String; 4]> = slot
+        let rows: Vec<[String; 4]> = stored
             .recent
             .iter()
             .rev()
@@ -70,15 +70,15 @@ fn sections(out: &mut String, slot: &Slot) {
             .collect();
         out.push_str(&columns("  ", &rows));
     }
-    if !slot.verdicts.is_empty() {
+    if !stored.verdicts.is_empty() {
         out.push_str("\nApplied verdicts\n");
-        slot.verdicts.iter().for_each(|v| line(out, v));
+        stored.verdicts.iter().for_each(|v| line(out, v));
     }
     out.push_str("\nEvidence\n");
-    let mut pairs = vec![["digest".to_owned(), slot.evidence_digest.clone()]];
-    pairs.push(["inventory".to_owned(), slot.inventory_digest.clone()]);
-    if slot.inventory_now.as_ref() != Some(&slot.inventory_digest) {
-        let now = slot
+    let mut pairs = vec![["digest".to_owned(), stored.evidence_digest.clone()]];
+    pairs.push(["inventory".to_owned(), stored.inventory_digest.clone()]);
+    if stored.inventory_now.as_ref() != Some(&stored.inventory_digest) {
+        let now = stored
             .inventory_now
             .clone()
             .unwrap_or_else(|| "none: the replicas do not report one consistent cluster".into());
@@ -87,25 +87,25 @@ fn sections(out: &mut String, slot: &Slot) {
     out.push_str(&columns("  ", &pairs));
 }
 
-fn members(out: &mut String, slot: &Slot) {
+fn replicas(out: &mut String, stored: &StoredRecord) {
     out.push_str("\nReplicas\n");
-    for member in &slot.members {
-        line(out, &format!("{}: {}", member.member, shown(&member.state)));
+    for replica in &stored.replicas {
+        line(out, &format!("{}: {}", replica.replica, shown(&replica.state)));
         let rows: Vec<[String; 2]> =
-            member.tables.iter().map(|(name, what)| [name.clone(), shown(what).to_owned()]).collect();
+            replica.tables.iter().map(|(name, what)| [name.clone(), shown(what).to_owned()]).collect();
         out.push_str(&columns("      ", &rows));
     }
-    if let Some(drift) = &slot.drift {
+    if let Some(drift) = &stored.drift {
         line(out, &format!("! {drift}"));
     }
 }
 
-fn dispatches(out: &mut String, slot: &Slot) {
+fn dispatches(out: &mut String, stored: &StoredRecord) {
     out.push_str("\nStatements\n");
-    if slot.dispatches.is_empty() {
+    if stored.dispatches.is_empty() {
         line(out, "none was sent");
     }
-    for sent in &slot.dispatches {
+    for sent in &stored.dispatches {
         let to = sent.to.as_deref().map(|to| format!(" -> {to}")).unwrap_or_default();
         let entry = sent.entry.as_deref().unwrap_or("no DDL queue entry recorded");
         line(out, &format!("{} {} {}{to}", sent.epoch, sent.action, sent.from));
@@ -116,12 +116,12 @@ fn dispatches(out: &mut String, slot: &Slot) {
     }
 }
 
-fn fences(out: &mut String, slot: &Slot) {
-    if slot.fences.is_empty() {
+fn fences(out: &mut String, stored: &StoredRecord) {
+    if stored.fences.is_empty() {
         return;
     }
     out.push_str("\nFenced names (a delayed statement could still rename these tables)\n");
-    for fence in &slot.fences {
+    for fence in &stored.fences {
         line(out, &format!("{}: epoch {} of operation {}", fence.name, fence.epoch, fence.operation));
         if fence.queue.is_empty() {
             line(out, "    its entry is not in the DDL queue");

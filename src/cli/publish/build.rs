@@ -5,12 +5,12 @@
 
 use super::{Args, file, platform, progress, table};
 use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication, TABLE_ROWS_ANNOTATION};
+use crate::author::{ELSEWHERE, Error, Session};
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::{Rows, Spec, Submission};
 use crate::loader::{
-    Adjustment, Candidate, Content, ELSEWHERE, Error, Query, Route, Session, Sources, Target, check_left_out,
-    check_values,
+    Adjustment, Candidate, Content, Query, Route, Sources, Target, check_left_out, check_values,
 };
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};

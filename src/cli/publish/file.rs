@@ -99,7 +99,7 @@ impl Spelling {
             dialect,
             content
         ]);
-        // Without these options, the publications of older releases still resume.
+        // The digest names stored publications, so an option joins it only when it is set.
         if !null.is_empty() || *keep_spaces {
             request = json!([request, null, keep_spaces]);
         }

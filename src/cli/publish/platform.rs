@@ -2,13 +2,14 @@
 
 use super::{Args, Connection, Destination};
 use crate::api::{self, ClusterRef, ConditionType, PublicationCluster, TablePlacement};
+use crate::author::Session;
 use crate::cli::access::stated;
 use crate::cli::clusters::admits;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::Submission;
 use crate::cluster_access::labels;
-use crate::loader::{Session, Target};
+use crate::loader::Target;
 use kube::api::ListParams;
 use kube::{Api, Client};
 
@@ -102,7 +103,7 @@ async fn check(place: &Place<'_>) -> Result<Option<Platform>, Stop> {
             status.error.map(|error| format!(": {} ({})", error.message, error.code)).unwrap_or_default();
         return Err(Stop::Unknown(format!("{shown} is not ready{why}")));
     }
-    let servers = status.members.into_iter().filter_map(|member| member.server_uuid).collect();
+    let servers = status.replicas.into_iter().filter_map(|replica| replica.server_uuid).collect();
     Ok(Some(Platform { cluster_name: cluster.spec.cluster_name, servers }))
 }
 

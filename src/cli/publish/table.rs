@@ -1,10 +1,11 @@
 //! The options of `publish` that create the target or change its columns.
 
 use super::{Args, platform};
+use crate::author::Session;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::Submission;
-use crate::loader::{Adjustment, Design, Field, Session, Target, evolve};
+use crate::loader::{Adjustment, Design, Field, Target, evolve};
 use clap::builder::NonEmptyStringValueParser as Text;
 
 const HEADING: &str = "New and changed tables";

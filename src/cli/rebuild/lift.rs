@@ -23,7 +23,7 @@ use publication_protocol::driver::publisher::Ports;
 use publication_protocol::driver::rebuild::port::Tables;
 use publication_protocol::driver::rebuild::{Memory, Report, Wish, pass};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
-use publication_protocol::driver::verdict::SlotName;
+use publication_protocol::driver::verdict::RecordName;
 use publication_protocol::observation::rebuild::SnapshotRequest;
 use publication_protocol::record::Owner;
 use publication_protocol::record::rebuild::{Ending, Rebuild, Stage, rebuild_key};
@@ -40,15 +40,15 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
     let (table, reference) = (&subject.table, subject.table.cluster_ref());
     let cluster =
         Cluster::connect(subject.kube.client().clone(), reference.namespace_or(""), &reference.name).await?;
-    let slot = cluster.slot(&table.database, &table.target)?;
+    let name = cluster.record_name(&table.database, &table.target)?;
     // The key does not depend on the candidate.
     let names = Names::of_either(
-        &slot.cluster,
-        &slot.database,
-        &slot.target,
-        &format!("{}{CANDIDATE_INFIX}0", slot.target),
+        &name.cluster,
+        &name.database,
+        &name.target,
+        &format!("{}{CANDIDATE_INFIX}0", name.target),
     );
-    let key = rebuild_key(slot.root, &names.map_err(|why| Stop::Refused(why.to_string()))?);
+    let key = rebuild_key(name.root, &names.map_err(|why| Stop::Refused(why.to_string()))?);
     let unread = |why: Finding| Stop::Unknown(why.message);
     let row = stored(&Authority::new(Arc::clone(&cluster.connection)), &key).await.map_err(unread)?;
     let row = row.ok_or_else(|| {
@@ -58,7 +58,7 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
     let whereabouts = Whereabouts::of(subject, &record.owner).await;
     let wish = whereabouts.wish(subject, &record)?;
     let (servers, request) =
-        (Servers::new(Arc::clone(&cluster.connection)), from_record(&record, slot.root, wish));
+        (Servers::new(Arc::clone(&cluster.connection)), from_record(&record, name.root, wish));
     let (mut memory, mut remembered) = (Memory::default(), Remembered::default());
     let (mut wait, mut said) = (Wait::every_ms(POLL_MS), String::new());
     loop {
@@ -67,7 +67,7 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
         let why = match report {
             Report::Halted => return Err(halted()),
             Report::Again(_, Some(why)) => {
-                finish(&cluster, &slot, &record, &mut remembered).await?.unwrap_or(why).message
+                finish(&cluster, &name, &record, &mut remembered).await?.unwrap_or(why).message
             }
             Report::Again(..) if stage.is_some_and(|it| it.may_pause() || it == Stage::Ended) => {
                 "watching for an ALTER that arrives late".to_owned()
@@ -171,12 +171,12 @@ impl Whereabouts {
 /// One pass over the rebuild's publication, if that holds the target's record. Gives what it waits for.
 async fn finish(
     cluster: &Cluster,
-    slot: &SlotName,
+    stored: &RecordName,
     rebuild: &Rebuild,
     remembered: &mut Remembered,
 ) -> Result<Option<Finding>, Stop> {
     let owners = Unattended(rebuild);
-    let held = cluster.record(slot).await.ok().map(|slot| slot.record);
+    let held = cluster.record(stored).await.ok().map(|stored| stored.record);
     if held.is_none_or(|record| record.phase.is_final() || !owners.has(&record.payload.owner)) {
         return Ok(None);
     }
@@ -194,8 +194,8 @@ async fn finish(
         uid: cluster.object.uid().unwrap_or_default(),
         created_ms: 0,
     };
-    let (slot, deadlines, upkeep) = (slot.clone(), deadlines(&cluster.object), Upkeep::new(Vec::new()));
-    let request = upkeep::Request { slot, owner, deadlines, retry: false, upkeep };
+    let (stored, deadlines, upkeep) = (stored.clone(), deadlines(&cluster.object), Upkeep::new(Vec::new()));
+    let request = upkeep::Request { stored, owner, deadlines, retry: false, upkeep };
     let report = upkeep::pass(request, remembered, &ports, || false).await.report;
     if report.end == End::Halted { Err(halted()) } else { Ok(report.findings.into_iter().next()) }
 }

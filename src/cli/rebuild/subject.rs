@@ -2,13 +2,14 @@
 
 use super::Args;
 use crate::api::{ClusterPublication, TableRebuild};
+use crate::author::Session;
 use crate::cli::failure::Stop;
 use crate::cli::printed::shell_word;
 use crate::cli::publish::Place;
 use crate::cli::submit::Kube;
 use crate::cli::target::{Table, Wanted, qualified, split};
 use crate::cli::{clusters, named};
-use crate::loader::{Session, Target, locate};
+use crate::loader::{Target, locate};
 use kube::ResourceExt;
 use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
@@ -65,7 +66,7 @@ impl<'a> Subject<'a> {
     /// Changes these fields of the spec, unless another object has got the name.
     pub(super) async fn patch(&self, object: &TableRebuild, fields: &Value) -> Result<TableRebuild, Stop> {
         let patch = Patch::Merge(json!({"metadata": {"uid": object.uid()}, "spec": fields}));
-        // The API server would otherwise drop a field that an older CRD lacks.
+        // The API server would otherwise drop a field that the installed CRD lacks.
         let strict = PatchParams::default().validation_strict();
         Ok(self.kube.api().patch(&object.name_any(), &strict, &patch).await?)
     }

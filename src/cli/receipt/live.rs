@@ -1,4 +1,4 @@
-//! Asks Keeper and the members, with the caller's rights. Reads only.
+//! Asks Keeper and the replicas, with the caller's rights. Reads only.
 
 use crate::cli::access::Access;
 use crate::cli::failure::Failure;
@@ -20,7 +20,7 @@ pub(super) async fn compared(document: &Document, access: &Access) -> Result<Liv
     let names = &document.account.names;
     let found = find(&cluster, &names.database, &names.target).await?;
     Ok(match found {
-        Found::Slot(seen) => compare(document, Some(&seen.slot), &seen.members),
-        Found::NoSlot(answer) => compare(document, None, &answer),
+        Found::StoredRecord(seen) => compare(document, Some(&seen.stored), &seen.replicas),
+        Found::NoRecord(answer) => compare(document, None, &answer),
     })
 }

@@ -20,7 +20,7 @@ use std::process::ExitCode;
 
 /// Arguments of `receipt`.
 #[derive(Debug, ClapArgs)]
-pub struct Args {
+pub(crate) struct Args {
     /// DATABASE.TABLE for its last publication, the name of a ClusterPublication or PublicationSet, or an operation id (64 hex digits). Write set/NAME if both kinds have this name.
     name: String,
     /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
@@ -38,7 +38,7 @@ pub struct Args {
 
 /// Arguments of `verify-receipt`.
 #[derive(Debug, ClapArgs)]
-pub struct VerifyArgs {
+pub(crate) struct VerifyArgs {
     /// The receipt as JSON; `-` reads standard input.
     #[arg(value_hint = ValueHint::FilePath)]
     file: PathBuf,
@@ -90,7 +90,7 @@ fn judged(args: &VerifyArgs, text: &str) -> Result<Report, Failure> {
         Err(flaw) => return Ok(Report::unreadable(&flaw)),
     };
     let flaws = verify(&document);
-    // A receipt that does not hold by itself names members and targets that nobody should be asked about.
+    // A receipt that does not hold by itself names replicas and targets that nobody should be asked about.
     if !args.live || !flaws.is_empty() {
         return Ok(Report::offline(&document, &flaws));
     }

@@ -23,7 +23,7 @@ pub struct Report {
     /// Database, target and how it ended; none = not even that can be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub receipt: Option<Told>,
-    /// Keeper and the members were asked.
+    /// Keeper and the replicas were asked.
     pub live: bool,
     /// What is wrong.
     pub findings: Vec<Finding>,
@@ -35,7 +35,6 @@ pub struct Report {
 pub struct Told {
     /// Database and name.
     pub target: String,
-    /// The operation.
     pub operation: String,
     /// How it ended, or where it stands.
     pub phase: String,
@@ -45,12 +44,10 @@ pub struct Told {
     pub account_digest: String,
 }
 
-/// One finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
     /// Stable.
     pub name: &'static str,
-    /// For people.
     pub message: String,
 }
 

@@ -20,7 +20,7 @@ pub fn document(document: &Document) -> String {
     out.push_str(&columns("  ", &statements(account)));
     if let Some(observed) = &document.observed {
         out.push_str("\nReplicas\n");
-        out.push_str(&columns("  ", &members(document, observed)));
+        out.push_str(&columns("  ", &replicas(document, observed)));
     }
     out.push_str("\nHistory\n");
     out.push_str(&columns("  ", &history(&document.history)));
@@ -56,7 +56,8 @@ fn statements(account: &Account) -> Vec<[String; 6]> {
             Some(_) => "digest only".to_owned(),
             None => {
                 // In the order of the replicas. A Rebound verdict may have removed a server since, and that comes last.
-                let place = |server| account.members.iter().position(|member| member.server_uuid == server);
+                let place =
+                    |server| account.replicas.iter().position(|replica| replica.server_uuid == server);
                 let mut codes: Vec<_> = result.codes.iter().collect();
                 codes.sort_by_key(|(server, _)| place((*server).clone()).unwrap_or(usize::MAX));
                 codes.iter().map(|(_, code)| code.to_string()).collect::<Vec<_>>().join(" ")
@@ -74,14 +75,14 @@ fn statements(account: &Account) -> Vec<[String; 6]> {
     std::iter::once(heading.map(str::to_owned)).chain(account.dispatches.iter().map(row)).collect()
 }
 
-fn members(document: &Document, observed: &Observed) -> Vec<[String; 5]> {
+fn replicas(document: &Document, observed: &Observed) -> Vec<[String; 5]> {
     let heading = ["REPLICA", "STATE", "BEFORE", "AFTER", "SERVER"];
     let uuid = |identity: &Option<Identity>| {
         identity.as_ref().map_or_else(|| "-".to_owned(), |identity| identity.uuid.to_string())
     };
     let account = &document.account;
-    let inventory = Inventory { cluster: account.names.cluster.clone(), members: account.members.clone() };
-    let row = |seen: &publication_protocol::receipt::SeenMember| {
+    let inventory = Inventory { cluster: account.names.cluster.clone(), replicas: account.replicas.clone() };
+    let row = |seen: &publication_protocol::receipt::SeenReplica| {
         let version = document.server_versions.get(&seen.server_uuid);
         [
             inventory.name_of_server(&seen.server_uuid),
@@ -91,7 +92,7 @@ fn members(document: &Document, observed: &Observed) -> Vec<[String; 5]> {
             version.cloned().unwrap_or_else(|| "-".to_owned()),
         ]
     };
-    std::iter::once(heading.map(str::to_owned)).chain(observed.members.iter().map(row)).collect()
+    std::iter::once(heading.map(str::to_owned)).chain(observed.replicas.iter().map(row)).collect()
 }
 
 fn history(looks: &[Look]) -> Vec<[String; 4]> {

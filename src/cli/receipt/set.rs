@@ -51,7 +51,7 @@ pub(super) fn verify(text: &str, args: &VerifyArgs) -> Result<Verdict, Failure> 
     let mut report = SetReport {
         verdict: if flaws.is_empty() { Verdict::Holds } else { Verdict::Refused },
         tables: receipt.tables.iter().map(super::report::told).collect(),
-        // A receipt that does not hold by itself names members and targets that nobody should be asked about.
+        // A receipt that does not hold by itself names replicas and targets that nobody should be asked about.
         live: args.live && flaws.is_empty(),
         findings: super::report::findings(&flaws),
     };

@@ -14,7 +14,7 @@ use crate::presentation::text::causes;
 use crate::wait::Wait;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Api, ResourceExt};
-use publication_protocol::record::{Direction, Ending, Slot};
+use publication_protocol::record::{Direction, Ending, StoredRecord};
 use publication_protocol::types::phase::Phase;
 use std::time::{Duration, Instant};
 
@@ -30,7 +30,7 @@ enum Seen {
 struct Following<'a> {
     subject: &'a Subject,
     /// The record that the verdict was made on.
-    before: &'a Slot,
+    before: &'a StoredRecord,
     verdict: &'a str,
     direction: Direction,
     applied: bool,
@@ -41,7 +41,7 @@ struct Following<'a> {
 /// Returns the end, and the name of the new table after a revert. Progress goes to standard error.
 pub(super) async fn follow(
     subject: &Subject,
-    before: &Slot,
+    before: &StoredRecord,
     verdict: &str,
     args: &Args,
 ) -> (End, Option<String>) {
@@ -75,13 +75,14 @@ impl Following<'_> {
             return Ok(seen);
         }
         self.applied = true;
-        let slot = self.subject.cluster.record(&self.subject.slot).await?;
-        let extension = &slot.record.extension;
+        let stored = self.subject.cluster.record(&self.subject.stored).await?;
+        let extension = &stored.record.extension;
         let publication = self.publication().await;
-        if slot.record.operation == self.before.record.operation && slot.record.phase == Phase::Abandoned {
+        if stored.record.operation == self.before.record.operation && stored.record.phase == Phase::Abandoned
+        {
             self.kept_as = repair_status(extension).and_then(|repair| repair.new_table);
         }
-        if let Some(ending) = self.ending(&slot) {
+        if let Some(ending) = self.ending(&stored) {
             let recent = self.ended_at.get_or_insert_with(Instant::now).elapsed() < STATUS_WITHIN;
             let reverts = self.direction == Direction::Revert;
             return Ok(match publication {
@@ -121,7 +122,7 @@ impl Following<'_> {
         })
     }
 
-    fn ending(&self, Slot { record, .. }: &Slot) -> Option<Ending> {
+    fn ending(&self, StoredRecord { record, .. }: &StoredRecord) -> Option<Ending> {
         let operation = self.before.record.operation;
         match record.phase {
             _ if record.operation != operation => {
@@ -151,10 +152,10 @@ impl Following<'_> {
 
     /// What the PublicationCluster says of the target, unless it said the same before the verdict.
     async fn blocked_without_object(&self) -> Result<Option<String>, Failure> {
-        let Subject { cluster, slot, .. } = self.subject;
+        let Subject { cluster, stored, .. } = self.subject;
         let api: Api<PublicationCluster> = Api::namespaced(cluster.client.clone(), &cluster.namespace());
         let now = api.get(&cluster.object.name_any()).await?;
-        let kind = repair_blocked(&slot.database, &slot.target);
+        let kind = repair_blocked(&stored.database, &stored.target);
         let [before, now] = [&cluster.object, &now]
             .map(|object| object.status.as_ref()?.conditions.iter().find(|it| it.type_ == kind));
         Ok(now.filter(|now| before != Some(*now)).map(|now| format!("{}: {}", now.reason, now.message)))

@@ -116,15 +116,15 @@ async fn preview(
         Ok(found) => found,
         Err(finding) => return Ok(Err(End::refused(&finding))),
     };
-    let (found, slot) = (Found::Slot(Box::new(seen.clone())), &subject.slot);
-    let evidence = inspect::report::of(subject.cluster.name(), &slot.database, &slot.target, &found);
+    let (found, stored) = (Found::StoredRecord(Box::new(seen.clone())), &subject.stored);
+    let evidence = inspect::report::of(subject.cluster.name(), &stored.database, &stored.target, &found);
     answer.evidence = Some(evidence);
-    match subject.is_held_by(&seen.slot.record).and_then(|()| repair::plan(&seen, args.direction())) {
-        Ok(plan) => answer.show(&plan, &seen.slot.record)?,
+    match subject.is_held_by(&seen.stored.record).and_then(|()| repair::plan(&seen, args.direction())) {
+        Ok(plan) => answer.show(&plan, &seen.stored.record)?,
         Err(finding) => return Ok(Err(End::refused(&finding))),
     }
     if args.finish {
-        let differences = repair::differences(slot, &seen, &subject.cluster.catalog()).await;
+        let differences = repair::differences(stored, &seen, &subject.cluster.catalog()).await;
         answer.warnings = differences.iter().map(report::told).collect();
     }
     Ok(Ok(seen))
@@ -142,9 +142,9 @@ async fn order(
     }
     let spec = PublicationVerdictSpec {
         cluster_ref: LocalClusterRef { name: subject.cluster.object.name_any() },
-        database: Some(subject.slot.database.clone()),
-        target: Some(subject.slot.target.clone()),
-        operation_id: Some(seen.slot.record.operation.to_string()),
+        database: Some(subject.stored.database.clone()),
+        target: Some(subject.stored.target.clone()),
+        operation_id: Some(seen.stored.record.operation.to_string()),
         decision: if args.finish { Decision::Finish } else { Decision::Revert },
         name: None,
         inventory_digest: None,
@@ -157,7 +157,7 @@ async fn order(
         "Created PublicationVerdict {namespace}/{name}. The repair continues if you stop watching."
     ));
     answer.verdict = Some(format!("{namespace}/{name}"));
-    let (end, kept_as) = follow::follow(subject, &seen.slot, &name, args).await;
+    let (end, kept_as) = follow::follow(subject, &seen.stored, &name, args).await;
     answer.new_table_kept_as = kept_as;
     Ok(end)
 }

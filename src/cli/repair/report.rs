@@ -100,9 +100,9 @@ impl Answer {
     /// Renders the statements with the code that sends them.
     pub(super) fn show(&mut self, plan: &Plan, record: &Record) -> Result<(), Failure> {
         const UNKNOWN: &str = "a statement of the repair cannot be shown; report this as a bug";
-        for (member, statement) in &plan.statements {
+        for (replica, statement) in &plan.statements {
             let sql = sql::local::statement(statement).text().to_owned();
-            self.statements.push(Step { replica: record.payload.inventory.name_of(member), sql });
+            self.statements.push(Step { replica: record.payload.inventory.name_of(replica), sql });
         }
         for (_, statement) in &plan.cleanup {
             self.cleanup.push(sql::statement(statement).ok_or(UNKNOWN)?.text().to_owned());

@@ -9,7 +9,7 @@ use crate::cli::inspect::Cluster;
 use crate::cli::named::{self, Named};
 use crate::cli::target::{Table, qualified, split};
 use kube::{Client, ResourceExt};
-use publication_protocol::driver::verdict::SlotName;
+use publication_protocol::driver::verdict::RecordName;
 use publication_protocol::record::Record;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
@@ -18,7 +18,7 @@ use publication_protocol::verdict::Inspection;
 
 pub(super) struct Subject {
     pub(super) cluster: Cluster,
-    pub(super) slot: SlotName,
+    pub(super) stored: RecordName,
     /// The object, if the command named one.
     publication: Option<ClusterPublication>,
 }
@@ -40,13 +40,13 @@ impl Subject {
         }
         let cluster = table.cluster_ref();
         let cluster = Cluster::connect(client, cluster.namespace_or(&namespace), &cluster.name).await?;
-        Ok(Self { slot: cluster.slot(&table.database, &table.target)?, cluster, publication })
+        Ok(Self { stored: cluster.record_name(&table.database, &table.target)?, cluster, publication })
     }
 
     /// The record, the queue and every replica.
     pub(super) async fn look(&self) -> Result<Inspection, Finding> {
-        self.cluster.look(&self.slot).await?.ok_or_else(|| {
-            let SlotName { database, target, .. } = &self.slot;
+        self.cluster.look(&self.stored).await?.ok_or_else(|| {
+            let RecordName { database, target, .. } = &self.stored;
             refusal(format!("{database}.{target} has no Keeper record, so there is nothing to repair"))
         })
     }
@@ -106,7 +106,7 @@ async fn publication(
 
 /// S-4: a verdict names one record. A revert of any table reverts the set, and a finish is for the one that is blocked.
 fn table_to_repair(set: &PublicationSet) -> Option<ClusterPublication> {
-    let open = set.tables().into_iter().filter(|table| table.holds_slot() && !table.is_finished());
+    let open = set.tables().into_iter().filter(|table| table.holds_record() && !table.is_finished());
     let blocked =
         |table: &ClusterPublication| table.status.as_ref().is_some_and(|status| status.outcome.is_some());
     open.min_by_key(|table| !blocked(table))

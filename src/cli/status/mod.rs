@@ -20,7 +20,7 @@ use std::process::ExitCode;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
-pub struct Args {
+pub(crate) struct Args {
     /// DATABASE.TABLE or TABLE, for its newest publication and its rebuild. Or the name of a ClusterPublication, PublicationSet,
     /// TablePlacement or TableRebuild. Write set/NAME, tpl/NAME or rebuild/NAME if several have it.
     name: String,

@@ -43,7 +43,7 @@ impl Rows {
 }
 
 impl Spec {
-    /// Only what is set, so that a request without new features fits an older CRD and keeps its digest.
+    /// Has only what is set, so that a new field leaves the digests of other requests as they are.
     pub(in crate::cli) fn to_json(&self) -> Value {
         let mut spec = json!(self);
         spec["rows"] = without_unset(json!(self.rows));
@@ -63,9 +63,9 @@ fn without_unset(mut object: Value) -> Value {
 mod tests {
     use super::*;
 
-    /// With another text, a repeated command would not resume the publication of an older release.
+    /// With another text, a repeated command would not find the publication that it has stored.
     #[test]
-    fn the_text_of_a_request_is_that_of_the_releases() {
+    fn the_text_of_a_request_never_changes() {
         let query = Spec { target: Some("t".into()), rows: Some(Rows::default()), ..Spec::default() };
         assert_eq!(query.to_json().to_string(), r#"{"rows":{},"target":"t"}"#);
         let set = Spec { tables: vec![Spec { rows: Some(Rows::ANY), ..Spec::default() }], ..Spec::default() };

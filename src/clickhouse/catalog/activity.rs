@@ -1,35 +1,36 @@
-//! N-2, N-3: reads the writes in flight on each member, without a Keeper request. Rows only: the protocol judges.
+//! N-2, N-3: reads the writes in flight on each replica, without a Keeper request. Rows only: the protocol judges.
 
 use crate::clickhouse::sql::{activity as sql, identity};
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::admission::activity::{
-    ActivityAnswer, DDL_SETTINGS, Forwarder, MemberActivity, QueuedInsert, RunningQuery,
+    ActivityAnswer, DDL_SETTINGS, Forwarder, QueuedInsert, ReplicaActivity, RunningQuery,
 };
 use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
 
 /// Database and table.
 type Name = (String, String);
 
-/// Each member at its own endpoint: through another member, rights and settings may be those of another user.
+/// Each replica at its own endpoint: through another replica, rights and settings may be those of another user.
 pub(in crate::clickhouse) async fn read(connection: &Connection) -> ActivityAnswer {
     let mut answer = ActivityAnswer::default();
-    (answer.members, answer.failures) = connection.at_each(|endpoint| one(connection, endpoint)).await;
+    (answer.replicas, answer.failures) = connection.at_each(|endpoint| one(connection, endpoint)).await;
     answer
 }
 
 /// A table that is dropped during the read has an empty definition too, and is gone from the next one.
-async fn one(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActivity, ReadFailure> {
+async fn one(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaActivity, ReadFailure> {
     let its = look(connection, endpoint).await?;
     if its.hidden.is_empty() { Ok(its) } else { look(connection, endpoint).await }
 }
 
-async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActivity, ReadFailure> {
+async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaActivity, ReadFailure> {
     let reads = [sql::permissions_and_queries(), sql::queued(), sql::forwarders()];
     let mut stack = Stack::read(connection, endpoint, &reads).await?;
-    let mut its = MemberActivity::idle(stack.server.clone());
+    let mut its = ReplicaActivity::idle(stack.server.clone());
     let (values, queries): (Vec<String>, Vec<_>) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     its.settings = DDL_SETTINGS.iter().map(|(name, _)| (*name).to_owned()).zip(values).collect();
     for (id, user, database, head, function) in queries {
@@ -41,7 +42,7 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActi
     let (mut may_hold, mut has_views) = (false, false);
     for (database, table, engine, clause, is_hidden) in stack.rows::<(_, _, String, _, u8)>()? {
         may_hold |= matches!(engine.as_str(), "Buffer" | "Distributed");
-        has_views |= engine.ends_with("View");
+        has_views |= engine.is_view();
         if !matches!(engine.as_str(), "LiveView" | "WindowView") {
             let name = TableName { database, table };
             its.hidden.extend((is_hidden != 0).then(|| name.clone()));

@@ -9,10 +9,11 @@ use crate::clickhouse::transport::long::QueryLimits;
 use crate::clickhouse::transport::settings::NO_CONDITION_CACHE;
 use futures::future::try_join_all;
 use publication_protocol::admission::checks::{
-    Column, ContentAnswer, ContentAsk, Job, Measurement, MemberContent, Query, Reading, Scan, TableContent,
+    Column, ContentAnswer, ContentAsk, Job, Measurement, Query, Reading, ReplicaContent, Scan, TableContent,
     Unmeasured,
 };
 use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::types::identity::ServerUuid;
 
 rows! {
@@ -52,10 +53,10 @@ impl ContentRow {
     }
 }
 
-/// One query for each member, at its own endpoint.
+/// One query for each replica, at its own endpoint.
 pub(super) async fn contents(connection: &Connection, ask: &ContentAsk) -> ContentAnswer {
     let mut answer = ContentAnswer::default();
-    (answer.members, answer.failures) =
+    (answer.replicas, answer.failures) =
         connection.at_each(|endpoint| content(connection, endpoint, ask)).await;
     answer
 }
@@ -64,15 +65,15 @@ async fn content(
     connection: &Connection,
     endpoint: &Endpoint,
     ask: &ContentAsk,
-) -> Result<(ServerUuid, MemberContent), ReadFailure> {
-    let mut content = MemberContent::default();
+) -> Result<(ServerUuid, ReplicaContent), ReadFailure> {
+    let mut content = ReplicaContent::default();
     if ask.is_unadmitted() {
         let (server, rows) = connection.read::<EngineRow>(endpoint, &sql::checks::engine(ask)).await?;
         content.table.engine = rows.into_iter().next().ok_or(ReadFailure::Malformed)?.found_engine;
         if content.table.engine.is_empty() {
             return Err(ReadFailure::NoTable);
         }
-        if !content.table.engine.ends_with("MergeTree") {
+        if !content.table.engine.is_merge_tree() {
             return Ok((server, content));
         }
     }
@@ -98,7 +99,7 @@ pub(crate) async fn measure(
 ) -> Measurement {
     try_join_all(job.queries.iter().map(|query| async move {
         let reading = reading(connection, login, (&job.name, query), limits).await;
-        reading.map_err(|failure| Unmeasured::Query(query.member.clone(), failure))
+        reading.map_err(|failure| Unmeasured::Query(query.replica.clone(), failure))
     }))
     .await
 }

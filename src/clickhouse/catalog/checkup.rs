@@ -1,9 +1,9 @@
-//! What `doctor` asks beyond a probe: the user's rights on each member, and what is unfinished in the DDL queue.
+//! What `doctor` asks beyond a probe: the user's rights on each replica, and what is unfinished in the DDL queue.
 
 use super::prefixes;
 use super::preflight::{SELECT_SYSTEM, SHOW_GRANTS, failed, grant};
+use crate::clickhouse::control_table::ControlTableDefinition;
 use crate::clickhouse::ddl::evidence::EvidenceReader;
-use crate::clickhouse::facade::Facade;
 use crate::clickhouse::rows::{ColumnRow, DefinitionRow, GrantRow, Read};
 use crate::clickhouse::sql;
 use crate::clickhouse::stack::Stack;
@@ -47,8 +47,9 @@ pub(crate) async fn keeper_paths(
 ) -> Result<BTreeMap<String, Option<String>>, ReadFailure> {
     let tables = sql::definitions_in(connection.control_database());
     let rows = From::Server(endpoint, server).rows::<DefinitionRow>(connection, &tables).await?;
-    let path =
-        |row: DefinitionRow| (row.name, Facade::read(&row.database, &row.create_table_query).keeper_root);
+    let path = |row: DefinitionRow| {
+        (row.name, ControlTableDefinition::read(&row.database, &row.create_table_query).keeper_root)
+    };
     Ok(rows.into_iter().map(path).collect())
 }
 

@@ -1,6 +1,6 @@
-//! V-1: reads a table's copies, with one query for each member. Rows only: the protocol judges.
+//! V-1: reads a table's copies, with one query for each replica. Rows only: the protocol judges.
 
-use super::members::cluster_row;
+use super::replicas::cluster_row;
 use crate::clickhouse::rows::{Attributed, ClusterViewRow, Held, Read};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
@@ -8,13 +8,13 @@ use crate::clickhouse::transport::connection::Connection;
 use clickhouse::Row;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{Replication, TableRow, identify};
-use publication_protocol::placement::{CopiesAnswer, CopiesAsk, Found, MemberCopies, Part};
+use publication_protocol::placement::{CopiesAnswer, CopiesAsk, Found, Part, ReplicaCopies};
 use serde::Deserialize;
 
 /// Name, UUID, engine, `engine_full`, definition and keys.
 type Table = (String, String, String, String, String, Vec<String>);
 /// Table, ensemble, path, own name, whether it is writable, and all replicas with whether each is active.
-type Replica = (String, String, String, String, u8, Vec<String>, Vec<u8>);
+type ReplicaRow = (String, String, String, String, u8, Vec<String>, Vec<u8>);
 
 /// [`sql::copies`]
 #[derive(Row, Deserialize)]
@@ -26,7 +26,7 @@ struct CopiesRow {
     databases: Vec<(String, String)>,
     macros: Vec<(String, String)>,
     tables: Vec<Table>,
-    replicas: Vec<Replica>,
+    replicas: Vec<ReplicaRow>,
     parts: Vec<(String, String, i64, i64, u64)>,
     detached: Vec<(String, String)>,
     hidden: Vec<(String,)>,
@@ -45,7 +45,7 @@ impl Attributed for CopiesRow {
 
 pub(super) async fn read(connection: &Connection, ask: &CopiesAsk) -> CopiesAnswer {
     let mut answer = CopiesAnswer::default();
-    (answer.members, answer.failures) = connection.at_each(|endpoint| one(connection, endpoint, ask)).await;
+    (answer.replicas, answer.failures) = connection.at_each(|endpoint| one(connection, endpoint, ask)).await;
     answer
 }
 
@@ -53,11 +53,11 @@ async fn one(
     connection: &Connection,
     endpoint: &Endpoint,
     ask: &CopiesAsk,
-) -> Result<MemberCopies, ReadFailure> {
+) -> Result<ReplicaCopies, ReadFailure> {
     let (server, rows) = connection.read::<CopiesRow>(endpoint, &sql::copies(ask).here()).await?;
     let [mut row] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
     let view = row.views.drain(..).map(|columns| cluster_row(&columns.into())).collect();
-    let mut its = MemberCopies::empty(server, view);
+    let mut its = ReplicaCopies::empty(server, view);
     connection.accept(&mut its.view);
     for table in std::mem::take(&mut row.tables) {
         its.tables.insert(table.0.clone(), found(table, &row)?);

@@ -31,23 +31,23 @@ struct Node {
 }
 
 #[derive(Deserialize)]
-struct Replica {
+struct ReplicaRow {
     table: String,
     path: String,
     ensemble: String,
     name: String,
 }
 
-/// What one member shows of one table.
+/// What one replica shows of one table.
 struct Table<'a> {
     uuid: String,
     defined_seconds: i64,
-    /// The same on the members that share its rows.
+    /// The same on the replicas that share its rows.
     group: String,
     partitions: Vec<&'a Partition>,
     /// The nodes of all tables, or none if this one is not in the default ensemble.
     nodes: &'a [Node],
-    /// By how many seconds Keeper's clock is ahead of this member's, at most.
+    /// By how many seconds Keeper's clock is ahead of this replica's, at most.
     keeper_ahead: Option<i64>,
 }
 
@@ -94,25 +94,25 @@ impl Table<'_> {
     }
 }
 
-/// What one member shows of each table.
-pub(super) type OfMember = Vec<(Creation, Vec<LastWrite>)>;
+/// What one replica shows of each table.
+pub(super) type OfServer = Vec<(Creation, Vec<LastWrite>)>;
 
 pub(super) async fn read(connection: &Connection, database: &str, tables: &[&str]) -> Creations {
     let reads = &reads(database, tables);
-    let one = |endpoint| async move { of_member(Stack::read(connection, endpoint, reads).await?) };
-    let (members, failures) = connection.at_each(one).await;
-    of_all(members, failures)
+    let one = |endpoint| async move { of_replica(Stack::read(connection, endpoint, reads).await?) };
+    let (replicas, failures) = connection.at_each(one).await;
+    of_all(replicas, failures)
 }
 
-pub(super) fn of_all(members: Vec<OfMember>, failures: Vec<(String, ReadFailure)>) -> Creations {
-    let (tables, writes): (_, Vec<_>) = members.into_iter().flatten().unzip();
+pub(super) fn of_all(replicas: Vec<OfServer>, failures: Vec<(String, ReadFailure)>) -> Creations {
+    let (tables, writes): (_, Vec<_>) = replicas.into_iter().flatten().unzip();
     Creations { tables, writes: writes.concat(), failures }
 }
 
 /// Takes the rows of [`reads`].
-pub(super) fn of_member(mut stack: Stack) -> Result<OfMember, ReadFailure> {
+pub(super) fn of_replica(mut stack: Stack) -> Result<OfServer, ReadFailure> {
     let tables: Vec<(String, String, i64)> = stack.rows()?;
-    let replicas: Vec<Replica> = stack.rows()?;
+    let replicas: Vec<ReplicaRow> = stack.rows()?;
     let partitions: Vec<Partition> = stack.rows()?;
     let nodes: Vec<Node> = stack.rows()?;
     let own_entries =

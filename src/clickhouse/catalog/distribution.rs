@@ -46,9 +46,9 @@ impl Attributed for LayoutRow {
 
 pub(super) async fn layouts(connection: &Connection, ask: &LayoutAsk) -> LayoutAnswer {
     let mut answer = LayoutAnswer::default();
-    let members;
-    (members, answer.failures) = connection.at_each(|endpoint| layout(connection, endpoint, ask)).await;
-    answer.members.extend(members);
+    let replicas;
+    (replicas, answer.failures) = connection.at_each(|endpoint| layout(connection, endpoint, ask)).await;
+    answer.replicas.extend(replicas);
     answer
 }
 

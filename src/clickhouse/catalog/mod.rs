@@ -11,7 +11,6 @@ mod deadlines;
 mod distribution;
 mod first_reads;
 pub(crate) mod leftovers;
-mod members;
 mod partitions;
 mod parts;
 mod prefixes;
@@ -21,6 +20,7 @@ pub mod probe;
 pub(super) mod processes;
 pub(super) mod rebuild;
 pub(crate) mod remains;
+mod replicas;
 pub(crate) mod replication_queue;
 pub(crate) mod survey;
 
@@ -31,7 +31,6 @@ use super::transport::Endpoint;
 use super::transport::connection::Connection;
 use crate::clickhouse::transport::ask::From;
 use futures::future::{join_all, try_join_all};
-use members::{Depth, answers};
 use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
@@ -43,30 +42,31 @@ use publication_protocol::driver::ports::{Beside, Catalog, FirstReads};
 use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use publication_protocol::observation::partitions::{PartitionAnswer, PartitionAsk};
 use publication_protocol::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use publication_protocol::observation::replicas::{ReplicaAnswer, ReplicasAnswer, ReplicasAsk, Scope};
 use publication_protocol::observation::replication_queue::QueueError;
 use publication_protocol::placement::{CopiesAnswer, CopiesAsk};
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::identity::ServerUuid;
+use replicas::{Depth, answers};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The members' catalogs behind a connection.
+/// The replicas' catalogs behind a connection.
 #[derive(Debug, Clone)]
-pub struct MemberCatalog {
+pub struct ReplicaCatalog {
     connection: Arc<Connection>,
 }
 
-impl MemberCatalog {
+impl ReplicaCatalog {
     /// Reads over this connection.
     pub fn new(connection: Arc<Connection>) -> Self {
         Self { connection }
     }
 
-    /// The `Replicated` databases of every member that answers.
+    /// The `Replicated` databases of every replica that answers.
     pub(crate) async fn replicated_databases(&self) -> BTreeSet<String> {
         database_log::names(&self.connection).await
     }
@@ -76,9 +76,9 @@ impl MemberCatalog {
     }
 
     /// B-2: through the first endpoint that answers. Once one does, its answer counts, good or bad: what keeps it
-    /// from reading a member would keep the next one too.
-    async fn through_one(&self, ask: &MembersAsk) -> MembersAnswer {
-        let mut answer = MembersAnswer::default();
+    /// from reading a replica would keep the next one too.
+    async fn through_one(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        let mut answer = ReplicasAnswer::default();
         for endpoint in self.connection.endpoints() {
             let found = match self.connection.identify(endpoint).await {
                 Ok(_) => self.everywhere(endpoint, ask).await,
@@ -88,11 +88,11 @@ impl MemberCatalog {
                 }
             };
             match found {
-                // An endpoint that was passed over is no failure: the members themselves have answered.
-                Ok(members) => {
-                    let failures = self.all_surely_absent(&ask.database, &members).await;
-                    let members = if failures.is_empty() { members } else { Vec::new() };
-                    return MembersAnswer { members, failures };
+                // An endpoint that was passed over is no failure: the replicas themselves have answered.
+                Ok(replicas) => {
+                    let failures = self.all_surely_absent(&ask.database, &replicas).await;
+                    let replicas = if failures.is_empty() { replicas } else { Vec::new() };
+                    return ReplicasAnswer { replicas, failures };
                 }
                 Err(failure) => {
                     let found = self.refused_by(endpoint, failure, ask).await;
@@ -107,15 +107,15 @@ impl MemberCatalog {
         answer
     }
 
-    /// What one member refuses, the endpoint that asked it refuses in its stead: each is asked itself who it is. What none of
+    /// What one replica refuses, the endpoint that asked it refuses in its stead: each is asked itself who it is. What none of
     /// them refuses to us is refused to the user by whom they ask each other.
     async fn refused_by(
         &self,
         asked: &Endpoint,
         failure: ReadFailure,
-        ask: &MembersAsk,
+        ask: &ReplicasAsk,
     ) -> Vec<(String, ReadFailure)> {
-        use ReadFailure::{AccessDenied, BetweenMembers, Credentials, Forbidden, Lacks};
+        use ReadFailure::{AccessDenied, BetweenReplicas, Credentials, Forbidden, Lacks};
         let label = asked.label().to_owned();
         if !matches!(failure, AccessDenied | Credentials | Forbidden | Lacks(_)) {
             return vec![(label, failure)];
@@ -125,24 +125,24 @@ impl MemberCatalog {
         each.retain(|(_, its)| *its == failure);
         match failure {
             _ if !each.is_empty() => each,
-            AccessDenied | Credentials if all_answer => vec![(label, BetweenMembers)],
+            AccessDenied | Credentials if all_answer => vec![(label, BetweenReplicas)],
             _ => vec![(label, failure)],
         }
     }
 
-    async fn each(&self, ask: &MembersAsk, depth: Depth) -> MembersAnswer {
-        let (members, failures) = self.connection.at_each(|endpoint| self.one(endpoint, ask, depth)).await;
-        MembersAnswer { members, failures }
+    async fn each(&self, ask: &ReplicasAsk, depth: Depth) -> ReplicasAnswer {
+        let (replicas, failures) = self.connection.at_each(|endpoint| self.one(endpoint, ask, depth)).await;
+        ReplicasAnswer { replicas, failures }
     }
 
     async fn everywhere(
         &self,
         endpoint: &Endpoint,
-        ask: &MembersAsk,
-    ) -> Result<Vec<MemberAnswer>, ReadFailure> {
+        ask: &ReplicasAsk,
+    ) -> Result<Vec<ReplicaAnswer>, ReadFailure> {
         let from = From::Cluster(endpoint, &ask.cluster);
         let health_of = ask.health_of.as_deref().unwrap_or_default();
-        let look = sql::look(&ask.cluster, &ask.database, &members::names(ask), health_of);
+        let look = sql::look(&ask.cluster, &ask.database, &replicas::names(ask), health_of);
         let looks = from.rows::<LookRow>(&self.connection, &look).await?;
         let counts = self.count(from, ask, &looks).await?;
         answers(&self.connection, ask, looks, &counts)
@@ -152,31 +152,31 @@ impl MemberCatalog {
     async fn one(
         &self,
         endpoint: &Endpoint,
-        ask: &MembersAsk,
+        ask: &ReplicasAsk,
         depth: Depth,
-    ) -> Result<MemberAnswer, ReadFailure> {
-        let (server, look) = members::look(&self.connection, endpoint, ask, depth).await?;
+    ) -> Result<ReplicaAnswer, ReadFailure> {
+        let (server, look) = replicas::look(&self.connection, endpoint, ask, depth).await?;
         let counts = self.count(From::Server(endpoint, &server), ask, std::slice::from_ref(&look)).await?;
-        self.member(endpoint, ask, look, &counts).await
+        self.replica(endpoint, ask, look, &counts).await
     }
 
-    async fn member(
+    async fn replica(
         &self,
         endpoint: &Endpoint,
-        ask: &MembersAsk,
+        ask: &ReplicasAsk,
         look: LookRow,
         counts: &[CountRow],
-    ) -> Result<MemberAnswer, ReadFailure> {
-        let [member] = <[_; 1]>::try_from(answers(&self.connection, ask, vec![look], counts)?)
+    ) -> Result<ReplicaAnswer, ReadFailure> {
+        let [replica] = <[_; 1]>::try_from(answers(&self.connection, ask, vec![look], counts)?)
             .map_err(|_| ReadFailure::Malformed)?;
-        self.surely_absent(endpoint, &ask.database, &member).await?;
-        Ok(member)
+        self.surely_absent(endpoint, &ask.database, &replica).await?;
+        Ok(replica)
     }
 
     async fn count(
         &self,
         from: From<'_>,
-        ask: &MembersAsk,
+        ask: &ReplicasAsk,
         looks: &[LookRow],
     ) -> Result<Vec<CountRow>, ReadFailure> {
         let Some(name) = &ask.count_of else { return Ok(Vec::new()) };
@@ -193,8 +193,8 @@ impl MemberCatalog {
         }
     }
 
-    /// B-6: what every member has under these names, and under retired names of these targets; by member. A name that
-    /// is absent is surely so, not hidden (K19).
+    /// B-6: what every replica has under these names, and under retired names of these targets; by replica. A name that
+    /// is absent is surely so, not hidden.
     pub async fn borne(
         &self,
         database: &str,
@@ -224,16 +224,16 @@ impl MemberCatalog {
         Ok((server, found))
     }
 
-    /// [`Self::surely_absent`] at the endpoint of each member that has one.
+    /// [`Self::surely_absent`] at the endpoint of each replica that has one.
     async fn all_surely_absent(
         &self,
         database: &str,
-        members: &[MemberAnswer],
+        replicas: &[ReplicaAnswer],
     ) -> Vec<(String, ReadFailure)> {
         let mut failures = Vec::new();
-        for member in members.iter().filter(|member| absent(member).next().is_some()) {
-            let Some(endpoint) = self.connection.endpoint_of(&member.server_uuid).await else { continue };
-            if let Err(failure) = self.surely_absent(endpoint, database, member).await {
+        for replica in replicas.iter().filter(|replica| absent(replica).next().is_some()) {
+            let Some(endpoint) = self.connection.endpoint_of(&replica.server_uuid).await else { continue };
+            if let Err(failure) = self.surely_absent(endpoint, database, replica).await {
                 failures.push((endpoint.label().to_owned(), failure));
             }
         }
@@ -246,9 +246,9 @@ impl MemberCatalog {
         &self,
         endpoint: &Endpoint,
         database: &str,
-        member: &MemberAnswer,
+        replica: &ReplicaAnswer,
     ) -> Result<(), ReadFailure> {
-        try_join_all(absent(member).map(|name| self.is_absent(endpoint, database, name))).await.map(|_| ())
+        try_join_all(absent(replica).map(|name| self.is_absent(endpoint, database, name))).await.map(|_| ())
     }
 
     async fn is_absent(&self, endpoint: &Endpoint, database: &str, name: &str) -> Result<(), ReadFailure> {
@@ -262,15 +262,15 @@ impl MemberCatalog {
     }
 }
 
-impl Catalog for MemberCatalog {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
+impl Catalog for ReplicaCatalog {
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
         match ask.scope {
             Scope::Cluster => self.through_one(ask).await,
             Scope::Each => self.each(ask, Depth::Whole).await,
         }
     }
 
-    async fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> FirstReads {
+    async fn first_reads(&self, ask: &ReplicasAsk, beside: &Beside) -> FirstReads {
         match &beside.preflight {
             Some(preflight) => self.all_at_once(ask, beside, preflight).await,
             None => self.in_order(ask, beside).await,
@@ -293,7 +293,7 @@ impl Catalog for MemberCatalog {
         replication_queue::queue_errors(&self.connection, Some(table)).await
     }
 
-    async fn states(&self, ask: &MembersAsk) -> MembersAnswer {
+    async fn states(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
         match ask.scope {
             Scope::Cluster => self.through_one(ask).await,
             Scope::Each => self.each(ask, Depth::States).await,
@@ -337,6 +337,6 @@ impl Catalog for MemberCatalog {
     }
 }
 
-fn absent(member: &MemberAnswer) -> impl Iterator<Item = &str> {
-    member.tables.iter().filter(|(_, fact)| **fact == TableFact::Absent).map(|(name, _)| name.as_str())
+fn absent(replica: &ReplicaAnswer) -> impl Iterator<Item = &str> {
+    replica.tables.iter().filter(|(_, fact)| **fact == TableFact::Absent).map(|(name, _)| name.as_str())
 }

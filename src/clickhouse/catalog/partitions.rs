@@ -1,4 +1,4 @@
-//! T: reads the partitions of each member. Numbers only: the protocol judges.
+//! T: reads the partitions of each replica. Numbers only: the protocol judges.
 
 use crate::clickhouse::ddl::partitions::{all_know, names};
 use crate::clickhouse::rows::rows;
@@ -7,7 +7,7 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::partitions::{
-    MemberPartitions, PartedTable, PartitionAnswer, PartitionAsk, Parts, TableLog,
+    PartedTable, PartitionAnswer, PartitionAsk, Parts, ReplicaPartitions, TableLog,
 };
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::parse::TableName;
@@ -81,13 +81,13 @@ impl PartsRow {
 
 pub(super) async fn read(connection: &Connection, ask: &PartitionAsk) -> PartitionAnswer {
     let mut answer = PartitionAnswer::default();
-    let (members, failures) = connection.at_each(|endpoint| member(connection, endpoint, ask)).await;
-    let settings = BTreeSet::from_iter(members.iter().flat_map(|(.., settings)| settings.clone()));
-    answer.members = members.into_iter().map(|(server, its, _)| (server, its)).collect();
+    let (replicas, failures) = connection.at_each(|endpoint| replica(connection, endpoint, ask)).await;
+    let settings = BTreeSet::from_iter(replicas.iter().flat_map(|(.., settings)| settings.clone()));
+    answer.replicas = replicas.into_iter().map(|(server, its, _)| (server, its)).collect();
     answer.failures = failures;
     for setting in settings {
         if all_know(connection, setting).await {
-            for (_, its) in &mut answer.members {
+            for (_, its) in &mut answer.replicas {
                 let engine =
                     if its.twin_engine.is_empty() { &its.target.engine_full } else { &its.twin_engine };
                 if let Some(allowed) = Engine::parse(engine).with_setting(setting) {
@@ -100,18 +100,18 @@ pub(super) async fn read(connection: &Connection, ask: &PartitionAsk) -> Partiti
 }
 
 /// It also gives the table settings that a twin needs on a server that knows them.
-async fn member(
+async fn replica(
     connection: &Connection,
     endpoint: &Endpoint,
     ask: &PartitionAsk,
-) -> Result<(ServerUuid, MemberPartitions, Vec<&'static str>), ReadFailure> {
+) -> Result<(ServerUuid, ReplicaPartitions, Vec<&'static str>), ReadFailure> {
     let (server, rows) = connection.read::<PartsRow>(endpoint, &sql::parts(ask)).await?;
     let [row] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
-    let mut its = MemberPartitions {
+    let mut its = ReplicaPartitions {
         target: row.table(&ask.target).unwrap_or_default(),
         source: row.table(&ask.source).unwrap_or_default(),
         twin: ask.twin.as_ref().and_then(|twin| row.table(twin)).unwrap_or_default(),
-        ..MemberPartitions::default()
+        ..ReplicaPartitions::default()
     };
     let engine = Engine::parse(&its.target.engine_full);
     its.twin_engine =

@@ -6,7 +6,7 @@ use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::admission::preflight::{Grant, PreflightAsk};
-use publication_protocol::authority::control_table::FACADE_TABLE;
+use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::sql::parse::{Token, fingerprint, tokenize};
 use publication_protocol::sql::quoting::identifier;
@@ -23,7 +23,7 @@ pub(super) fn matters(grant: &Grant, ask: &PreflightAsk, control_database: &str)
         |prefix: &str, names: &[&str]| names.iter().any(|it| *it != prefix && it.starts_with(prefix));
     let retired = format!("{}{RETIRED_INFIX}0", ask.target);
     match (&grant.database, &grant.table) {
-        (_, Some(table)) => begins(table, &[&ask.candidate, &retired, FACADE_TABLE]),
+        (_, Some(table)) => begins(table, &[&ask.candidate, &retired, CONTROL_TABLE_NAME]),
         (Some(database), None) => begins(database, &[&ask.database, control_database]),
         (None, None) => false,
     }

@@ -1,7 +1,7 @@
-//! B-4, B-7, B-9: what every member is asked before a slot is taken, each at its own endpoint, because rights and
+//! B-4, B-7, B-9: what every replica is asked before a record is taken, each at its own endpoint, because rights and
 //! settings are those of the user there. Rows only: the protocol judges.
 
-use super::MemberCatalog;
+use super::ReplicaCatalog;
 use super::prefixes;
 use crate::clickhouse::ddl::evidence::EvidenceReader;
 use crate::clickhouse::rows::{
@@ -19,11 +19,12 @@ use publication_protocol::admission::preflight::server_settings::{
     SERVER_SETTING, SESSION_ZONE, TIME_ZONE, of_profiles,
 };
 use publication_protocol::admission::preflight::{
-    ConfiguredDictionary, Definition, FailedRead, Grant, Limits, MemberFacts, Policy, PreflightAnswer,
-    PreflightAsk, ReplicaSet, TableUse,
+    ConfiguredDictionary, Definition, FailedRead, Grant, Limits, Policy, PreflightAnswer, PreflightAsk,
+    ReplicaFacts, ReplicaSet, TableUse,
 };
-use publication_protocol::authority::control_table::FACADE_TABLE;
+use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
 use std::collections::BTreeSet;
 
@@ -36,7 +37,7 @@ const SHOW_DICTIONARIES: &[Right] = &[Right::ShowDictionaries];
 /// ClickHouse's own default, for a server that does not show the setting.
 const DROP_BYTES_MAX_DEFAULT: u64 = 50_000_000_000;
 
-impl MemberCatalog {
+impl ReplicaCatalog {
     /// [`publication_protocol::driver::ports::Catalog::preflight`].
     pub(in crate::clickhouse) async fn read_preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         let connection = self.connection();
@@ -49,10 +50,16 @@ impl MemberCatalog {
             }
         };
         let (looks, backlog) = join!(looks, backlog);
-        let facade =
-            TableName { database: connection.control_database().to_owned(), table: FACADE_TABLE.to_owned() };
-        let mut answer =
-            PreflightAnswer { members: Vec::new(), failures: Vec::new(), facade, backlog: Vec::new() };
+        let control_table = TableName {
+            database: connection.control_database().to_owned(),
+            table: CONTROL_TABLE_NAME.to_owned(),
+        };
+        let mut answer = PreflightAnswer {
+            replicas: Vec::new(),
+            failures: Vec::new(),
+            control_table,
+            backlog: Vec::new(),
+        };
         let mut seen = Vec::new();
         for look in looks {
             match look {
@@ -60,7 +67,7 @@ impl MemberCatalog {
                 Err(failures) => answer.failures.extend(failures),
             }
         }
-        answer.members = with_shared_paths(seen, ask);
+        answer.replicas = with_shared_paths(seen, ask);
         match backlog {
             Ok(entries) => answer.backlog = entries,
             Err((endpoint, failure)) => {
@@ -81,7 +88,7 @@ pub(in crate::clickhouse) fn failed(
 
 /// What one server has answered.
 struct Look {
-    facts: MemberFacts,
+    facts: ReplicaFacts,
     /// Each replicated table, with its Keeper path.
     paths: Vec<(TableName, String)>,
 }
@@ -107,7 +114,7 @@ async fn one(
 }
 
 /// Finds the tables under a Keeper path of the candidate, and below one of the target. Each shard has its own paths (P-1).
-fn with_shared_paths(looks: Vec<Look>, ask: &PreflightAsk) -> Vec<MemberFacts> {
+fn with_shared_paths(looks: Vec<Look>, ask: &PreflightAsk) -> Vec<ReplicaFacts> {
     let paths_of = |name: &str| {
         let all = looks.iter().flat_map(|it| &it.paths);
         let own = all.filter(|(it, _)| it.database == ask.database && it.table == name);
@@ -122,7 +129,7 @@ fn with_shared_paths(looks: Vec<Look>, ask: &PreflightAsk) -> Vec<MemberFacts> {
             paths.iter().filter(|(_, path)| wanted(path)).map(|(table, _)| table.clone()).collect()
         };
         let below_target = at(&|path| old.iter().any(|old| path.starts_with(old)));
-        MemberFacts { same_path: at(&|path| new.contains(path)), below_target, ..facts }
+        ReplicaFacts { same_path: at(&|path| new.contains(path)), below_target, ..facts }
     });
     each.collect()
 }
@@ -187,11 +194,11 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<Look, ReadFailure> {
         }
     });
 
-    definitions.extend(own.into_iter().filter(|row| row.engine.ends_with("MergeTree")));
+    definitions.extend(own.into_iter().filter(|row| row.engine.is_merge_tree()));
     definitions.extend(
         policies.iter().filter(|(row, _)| row.table != ask.candidate).map(|(_, filter)| filter.clone()),
     );
-    let facts = MemberFacts {
+    let facts = ReplicaFacts {
         server_uuid: stack.server,
         server_version: stack.version,
         definitions: definitions.into_iter().map(definition).chain(filtered).chain(settings).collect(),

@@ -1,6 +1,8 @@
 //! B-4, B-5, B-6: what the probe of a PublicationCluster looks at. Facts only; what they mean is decided elsewhere.
 
-use crate::clickhouse::rows::{ClusterViewRow, ColumnTypeRow, DatabaseRow, FacadeRow, ServerRow, SettingRow};
+use crate::clickhouse::rows::{
+    ClusterViewRow, ColumnTypeRow, ControlTableRow, DatabaseRow, ServerRow, SettingRow,
+};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::ask::From;
@@ -11,7 +13,7 @@ use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::inventory::ClusterRow;
 use publication_protocol::types::identity::ServerUuid;
 
-pub use crate::clickhouse::facade::Facade;
+pub use crate::clickhouse::control_table::ControlTableDefinition;
 
 /// What one endpoint gave.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +24,6 @@ pub struct EndpointProbe {
     pub answer: Result<ServerProbe, ReadFailure>,
 }
 
-/// One server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerProbe {
     /// `serverUUID()`.
@@ -31,16 +32,14 @@ pub struct ServerProbe {
     pub host_name: String,
     /// `tcpPort()`.
     pub tcp_port: u16,
-    /// `version()`.
     pub version: String,
-    /// `uptime()`.
     pub uptime_s: u64,
     /// Its own `system.clusters`.
     pub view: Vec<ClusterRow>,
     /// Engine of the control database; none = no such database, or no right to see it.
     pub control_database_engine: Option<String>,
-    /// Every facade, over all databases.
-    pub facades: Vec<Facade>,
+    /// Every control table, over all databases.
+    pub control_tables: Vec<ControlTableDefinition>,
     /// `distributed_ddl_entry_format_version` of this user's sessions; none = no such setting.
     pub ddl_entry_format_version: Option<u64>,
     /// Type of the column `settings` of `system.distributed_ddl_queue`; none = no such column, or no right to see it.
@@ -63,16 +62,16 @@ async fn probe_one(connection: &Connection, endpoint: &Endpoint) -> Result<Serve
     let from = From::Server(endpoint, &server_uuid);
     let (view, database) =
         (sql::cluster_rows(connection.cluster()), sql::database_engine(connection.control_database()));
-    let (facades, settings) = (sql::facades(), sql::settings(&[ENTRY_FORMAT]));
+    let (control_tables, settings) = (sql::control_tables(), sql::settings(&[ENTRY_FORMAT]));
     let queue = sql::system_column_type("distributed_ddl_queue", "settings");
-    let (view, databases, facades, settings, queue) = try_join!(
+    let (view, databases, control_tables, settings, queue) = try_join!(
         from.rows::<ClusterViewRow>(connection, &view),
         from.rows::<DatabaseRow>(connection, &database),
-        from.rows::<FacadeRow>(connection, &facades),
+        from.rows::<ControlTableRow>(connection, &control_tables),
         from.rows::<SettingRow>(connection, &settings),
         from.rows::<ColumnTypeRow>(connection, &queue),
     )?;
-    let mut view: Vec<ClusterRow> = view.iter().map(super::members::cluster_row).collect();
+    let mut view: Vec<ClusterRow> = view.iter().map(super::replicas::cluster_row).collect();
     connection.accept(&mut view);
     Ok(ServerProbe {
         server_uuid,
@@ -82,7 +81,10 @@ async fn probe_one(connection: &Connection, endpoint: &Endpoint) -> Result<Serve
         uptime_s: server.uptime_s,
         view,
         control_database_engine: databases.into_iter().next().map(|row| row.engine),
-        facades: facades.iter().map(|row| Facade::read(&row.database, &row.create_table_query)).collect(),
+        control_tables: control_tables
+            .iter()
+            .map(|row| ControlTableDefinition::read(&row.database, &row.create_table_query))
+            .collect(),
         ddl_entry_format_version: settings.iter().find_map(|row| row.value.parse().ok()),
         ddl_queue_settings: queue.into_iter().next().map(|row| row.kind),
     })

@@ -7,31 +7,31 @@ use futures::future::try_join_all;
 use publication_protocol::driver::ports::Processes;
 use std::sync::Arc;
 
-/// The members' process lists behind a connection.
+/// The replicas' process lists behind a connection.
 #[derive(Debug, Clone)]
-pub struct MemberProcesses {
+pub struct ReplicaProcesses {
     connection: Arc<Connection>,
 }
 
-impl MemberProcesses {
+impl ReplicaProcesses {
     /// Reads over this connection.
     pub fn new(connection: Arc<Connection>) -> Self {
         Self { connection }
     }
 }
 
-impl Processes for MemberProcesses {
+impl Processes for ReplicaProcesses {
     async fn running(&self, query_ids: &[String]) -> Option<bool> {
         let query = sql::running(query_ids).here();
         let reads = self.connection.endpoints().iter().map(|e| self.connection.read::<RunningRow>(e, &query));
-        // One member that cannot say is enough not to know.
+        // One replica that cannot say is enough not to know.
         let answers = try_join_all(reads).await.ok()?;
         Some(answers.iter().flat_map(|(_, rows)| rows).any(|row| row.running > 0))
     }
 }
 
-impl Processes for super::MemberCatalog {
+impl Processes for super::ReplicaCatalog {
     async fn running(&self, query_ids: &[String]) -> Option<bool> {
-        MemberProcesses::new(Arc::clone(&self.connection)).running(query_ids).await
+        ReplicaProcesses::new(Arc::clone(&self.connection)).running(query_ids).await
     }
 }

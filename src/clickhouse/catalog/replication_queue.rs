@@ -10,7 +10,6 @@ use publication_protocol::observation::replication_queue::QueueError;
 use publication_protocol::sql::parse::TableName;
 
 rows! {
-    /// [`errors`]
     QueueErrorRow of "system.replication_queue" {
         db: String,
         name: String,

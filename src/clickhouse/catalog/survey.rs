@@ -72,7 +72,7 @@ impl Surveyor<'_> {
     pub(crate) async fn cluster(self) -> Result<Vec<ClusterRow>, ReadFailure> {
         let read = cluster_rows(self.connection.cluster()).here();
         let found: Vec<ClusterViewRow> = self.connection.read_any(self.endpoint, &read).await?;
-        let mut rows: Vec<ClusterRow> = found.iter().map(super::members::cluster_row).collect();
+        let mut rows: Vec<ClusterRow> = found.iter().map(super::replicas::cluster_row).collect();
         rows.sort();
         Ok(rows)
     }
@@ -100,7 +100,7 @@ impl Surveyor<'_> {
     }
 
     /// Pairs of a native port and an HTTP port, as far as servers report them: this server's, then those of the
-    /// cluster's members if they can be asked through it.
+    /// cluster's replicas if they can be asked through it.
     pub(crate) async fn http_ports(self, cluster: &str, tls: bool) -> Vec<(u16, u16)> {
         for setting in if tls { HTTPS_PORTS } else { HTTP_PORTS } {
             let read = survey::port(setting);

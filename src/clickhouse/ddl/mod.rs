@@ -78,7 +78,7 @@ impl DistributedDdl {
         inventory: &Inventory,
     ) -> Result<Vec<QueueRow>, ReadFailure> {
         let answer = database_log::read(&self.connection, &DatabaseAsk::new(database, entries)).await;
-        // A member that did not answer may be the only one that knows where the log is.
+        // A replica that did not answer may be the only one that knows where the log is.
         answer.failures.first().map_or_else(|| answer.rows(inventory), |(_, failure)| Err(*failure))
     }
 

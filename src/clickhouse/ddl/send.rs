@@ -62,14 +62,15 @@ impl DistributedDdl {
         (outcome, None)
     }
 
-    /// B-6: the facade's CREATE, once. Repeating it with the same root is harmless, so there is no permit.
+    /// B-6: the control table's CREATE, once. Repeating it with the same root is harmless, so there is no permit.
     pub async fn bootstrap(
         &self,
         server: &ServerUuid,
         root: RootId,
         token: &CorrelationToken,
     ) -> BootstrapOutcome {
-        let statement = sql::create_facade(self.connection.control_database(), self.control_cluster(), root);
+        let statement =
+            sql::create_control_table(self.connection.control_database(), self.control_cluster(), root);
         self.without_permit(server, &statement, token).await
     }
 

@@ -14,7 +14,7 @@ pub(crate) use super::sql::rebuild::copies::listed_tables;
 pub(crate) use super::sql::rebuild::late_rows;
 
 use super::authority::Authority;
-use super::catalog::MemberCatalog;
+use super::catalog::ReplicaCatalog;
 use super::ddl::DistributedDdl;
 use super::ddl::partitions::all_know;
 use super::sql::rebuild::{self as sql, logged};
@@ -72,7 +72,7 @@ const PUBLICATION_POLL: Duration = Duration::from_millis(100);
 pub(crate) struct Servers<'a> {
     connection: Arc<Connection>,
     control: Authority,
-    catalog: MemberCatalog,
+    catalog: ReplicaCatalog,
     system: SystemTables,
     /// As the `rebuildUser`. A pass that only lifts a pause needs none.
     pub(crate) user: Option<Connection>,
@@ -88,7 +88,7 @@ pub(crate) struct Servers<'a> {
 impl Servers<'_> {
     pub(crate) fn new(connection: Arc<Connection>) -> Self {
         let (control, catalog) =
-            (Authority::new(Arc::clone(&connection)), MemberCatalog::new(Arc::clone(&connection)));
+            (Authority::new(Arc::clone(&connection)), ReplicaCatalog::new(Arc::clone(&connection)));
         Self {
             system: SystemTables { connection: Arc::clone(&connection) },
             connection,

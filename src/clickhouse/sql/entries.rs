@@ -3,7 +3,7 @@
 use super::{SERVER, Sql, literal, literals};
 use publication_protocol::types::identity::{Action, CorrelationToken, TOKEN_PREFIX};
 
-/// D-3, from one scan, behind a row that says who answers. A text that the server cannot parse has no cluster (K12): an
+/// D-3, from one scan, behind a row that says who answers. A text that the server cannot parse has no cluster: an
 /// entry of ours that is there must not pass for one that is not.
 pub fn queue(cluster: &str, tokens: &[CorrelationToken]) -> Sql {
     entries(&format!(
@@ -18,10 +18,10 @@ pub fn all_ours(cluster: &str) -> Sql {
     ours(cluster, "")
 }
 
-/// B-6: those of facades alone. Entries of publications may be very many, and are of no account to a facade.
+/// B-6: those of control tables alone. Entries of publications may be very many, and are of no account to a control table.
 pub fn bootstraps(cluster: &str) -> Sql {
-    let of_a_facade = format!(":{}:", Action::Bootstrap.as_str());
-    ours(cluster, &format!(" AND position(settings['log_comment'], {}) > 0", literal(&of_a_facade)))
+    let of_a_control_table = format!(":{}:", Action::Bootstrap.as_str());
+    ours(cluster, &format!(" AND position(settings['log_comment'], {}) > 0", literal(&of_a_control_table)))
 }
 
 fn ours(cluster: &str, and: &str) -> Sql {

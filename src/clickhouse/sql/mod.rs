@@ -1,11 +1,11 @@
 //! Every SQL text that the operator sends, rendered in one place.
 //!
-//! Names are identifiers in backticks or string literals, never spliced bare and never split on dots (K01). What
+//! Names are identifiers in backticks or string literals, never spliced bare and never split on dots. What
 //! servers say is compared in Rust, on rows that carry the identity of the server that gave them; SQL aggregates only what is one
-//! member's own.
+//! replica's own.
 
 use publication_protocol::authority::Mutation;
-use publication_protocol::authority::control_table::{BINDING_KEY, FACADE_TABLE};
+use publication_protocol::authority::control_table::{BINDING_KEY, CONTROL_TABLE_NAME};
 use publication_protocol::observation::database::LAZY_TABLES;
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::sql::quoting::{identifier, literal};
@@ -50,9 +50,9 @@ pub(super) use records::{record_keys, records, target_replication, target_tables
 pub use entries::{all_ours, bootstraps, queue};
 pub use scratch::{Scratch, ScratchStep};
 
-pub use preflight::{
-    backlog, configured_dictionaries, definitions, grants, limits, own_grants, paths, replica_sets,
-    row_policies, system_column, system_column_type, table_uses,
+pub use preflight::{backlog, definitions, grants, limits, paths, row_policies};
+pub(crate) use preflight::{
+    configured_dictionaries, own_grants, replica_sets, system_column, system_column_type,
 };
 
 /// A rendered statement. Its text goes to the transport and nowhere else.
@@ -76,8 +76,8 @@ pub(crate) fn table(name: &TableName) -> String {
     format!("{}.{}", identifier(&name.database), identifier(&name.table))
 }
 
-fn facade(control_database: &str) -> String {
-    format!("{}.{FACADE_TABLE}", identifier(control_database))
+fn control_table(control_database: &str) -> String {
+    format!("{}.{CONTROL_TABLE_NAME}", identifier(control_database))
 }
 
 fn literals<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
@@ -113,7 +113,7 @@ fn on_cluster(cluster: &str) -> String {
     if cluster.is_empty() { String::new() } else { format!(" ON CLUSTER {}", identifier(cluster)) }
 }
 
-/// A distributed statement (D-2). None for the facade's CREATE, which needs its root: [`create_facade`].
+/// A distributed statement (D-2). None for the control table's CREATE, which needs its root: [`create_control_table`].
 pub fn statement(statement: &Statement) -> Option<Sql> {
     let on = on_cluster(&statement.cluster);
     let text = match &statement.ddl {
@@ -127,45 +127,45 @@ pub fn statement(statement: &Statement) -> Option<Sql> {
     Some(Sql(text))
 }
 
-/// Keeper root of a facade (B-5), below the servers' `keeper_map_path_prefix`.
-pub fn facade_root(root: RootId) -> String {
+/// Keeper root of a control table (B-5), below the servers' `keeper_map_path_prefix`.
+pub(crate) fn control_table_root(root: RootId) -> String {
     format!("/publication/{root}")
 }
 
-const FACADE_DEFINITION: &str = "(target_key String, operation_id String, fence_token String, phase String, \
+const CONTROL_TABLE_DEFINITION: &str = "(target_key String, operation_id String, fence_token String, phase String, \
      dispatch_epoch UInt64, payload String, payload_sha256 FixedString(64))";
 
 /// B-6. `cluster` is empty if the database is `Replicated`.
-pub fn create_facade(control_database: &str, cluster: &str, root: RootId) -> Sql {
+pub fn create_control_table(control_database: &str, cluster: &str, root: RootId) -> Sql {
     Sql(format!(
-        "CREATE TABLE IF NOT EXISTS {}{} {FACADE_DEFINITION} ENGINE = KeeperMap({}) PRIMARY KEY target_key",
-        facade(control_database),
+        "CREATE TABLE IF NOT EXISTS {}{} {CONTROL_TABLE_DEFINITION} ENGINE = KeeperMap({}) PRIMARY KEY target_key",
+        control_table(control_database),
         on_cluster(cluster),
-        literal(&facade_root(root)),
+        literal(&control_table_root(root)),
     ))
 }
 
-/// What [`create_facade`] describes, without cluster, as a server would be asked to create it by itself: the text
-/// that a found facade is compared with.
-pub fn facade_text(control_database: &str, root: RootId) -> Sql {
+/// What [`create_control_table`] describes, without cluster, as a server would be asked to create it by itself: the text
+/// that a found control table is compared with.
+pub fn control_table_text(control_database: &str, root: RootId) -> Sql {
     Sql(format!(
-        "CREATE TABLE {} {FACADE_DEFINITION} ENGINE = KeeperMap({}) PRIMARY KEY target_key",
-        facade(control_database),
-        literal(&facade_root(root)),
+        "CREATE TABLE {} {CONTROL_TABLE_DEFINITION} ENGINE = KeeperMap({}) PRIMARY KEY target_key",
+        control_table(control_database),
+        literal(&control_table_root(root)),
     ))
 }
 
 pub fn mutation(control_database: &str, mutation: &Mutation) -> Sql {
-    mutation_of(&facade(control_database), mutation)
+    mutation_of(&control_table(control_database), mutation)
 }
 
 /// The same of another table of that form, already quoted.
-fn mutation_of(facade: &str, mutation: &Mutation) -> Sql {
+fn mutation_of(control_table: &str, mutation: &Mutation) -> Sql {
     Sql(match mutation {
         Mutation::Insert(row) => {
             let texts = [&row.target_key, &row.operation_id, &row.fence_token, &row.phase];
             format!(
-                "INSERT INTO {facade} (target_key, operation_id, fence_token, phase, dispatch_epoch, payload, \
+                "INSERT INTO {control_table} (target_key, operation_id, fence_token, phase, dispatch_epoch, payload, \
                  payload_sha256) VALUES ({}, {} + {UNLESS_STRICT}, {}, {})",
                 literals(texts.map(String::as_str)),
                 row.dispatch_epoch,
@@ -174,7 +174,7 @@ fn mutation_of(facade: &str, mutation: &Mutation) -> Sql {
             )
         }
         Mutation::Update { row, expected } => format!(
-            "ALTER TABLE {facade} UPDATE operation_id = {}, fence_token = {}, phase = {}, dispatch_epoch = {}, \
+            "ALTER TABLE {control_table} UPDATE operation_id = {}, fence_token = {}, phase = {}, dispatch_epoch = {}, \
              payload = {}, payload_sha256 = {} WHERE target_key = {} AND _version = {} AND operation_id = {} \
              AND fence_token = {} AND phase = {} AND NOT {UNLESS_STRICT}",
             literal(&row.operation_id),
@@ -194,7 +194,7 @@ fn mutation_of(facade: &str, mutation: &Mutation) -> Sql {
 
 // --------------------------------------------------------------------------------------------------------- reads
 
-/// A read that can be asked of one server or, as it is, of every member.
+/// A read that can be asked of one server or, as it is, of every replica.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Inner(String);
 
@@ -210,7 +210,7 @@ impl Inner {
         Sql(self.0.clone())
     }
 
-    /// Of every member of the cluster, evaluated there. No aggregation, order or limit above it.
+    /// Of every replica of the cluster, evaluated there. No aggregation, order or limit above it.
     pub fn everywhere(&self, cluster: &str) -> Sql {
         Sql(format!("SELECT * FROM clusterAllReplicas({}, view({}))", literal(cluster), self.0))
     }
@@ -291,7 +291,7 @@ pub fn identity() -> Inner {
 ///
 /// P-7: a `Replicated` database has a cluster of its own name, which never shows `internal_replication`. If `remote_servers` has
 /// that name too, the server lists both and uses the configured one.
-pub fn cluster_rows(cluster: &str) -> Inner {
+pub(crate) fn cluster_rows(cluster: &str) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, shard_num, replica_num, host_name, port, is_local, \
          toUInt8(internal_replication OR database_replica_name != '') AS internal_replication \
@@ -354,7 +354,7 @@ pub fn replication(database: &str, names: &[&str]) -> Inner {
     ))
 }
 
-/// All that is read of a server's tables, as one row: for a read of every member through one.
+/// All that is read of a server's tables, as one row: for a read of every replica through one.
 pub fn look(cluster: &str, database: &str, names: &[&str], health_of: &str) -> Inner {
     joined([
         ("views", cluster_rows(cluster)),
@@ -415,7 +415,7 @@ pub fn unfinished_mutations(database: &str, name: &str) -> Inner {
     ))
 }
 
-/// B-8: it runs on the member, inside the view.
+/// B-8: it runs on the replica, inside the view.
 pub fn count(database: &str, name: &str) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, toUInt64(count()) AS rows FROM {}.{}",
@@ -439,25 +439,25 @@ pub(super) fn stored_rows(database: &str, names: &[&str]) -> Inner {
     Inner(format!("SELECT {columns}{}", tables(database, names).split().1)).beside("name")
 }
 
-/// The slot, behind a row that is always there and says who answers: an absent key must be told from no answer. Beside
-/// it, in the same answer, what shows whose facade it is: its binding row and its definition (B-5).
-pub fn slot(control_database: &str, key: &str) -> Sql {
-    Sql(format!("{} UNION ALL {}", no_record(0, "''"), slot_and_facade(control_database, key).0))
+/// The record, behind a row that is always there and says who answers: an absent key must be told from no answer. Beside
+/// it, in the same answer, what shows whose control table it is: its binding row and its definition (B-5).
+pub fn record(control_database: &str, key: &str) -> Sql {
+    Sql(format!("{} UNION ALL {}", no_record(0, "''"), record_and_control_table(control_database, key).0))
 }
 
-/// [`slot`] without its first row.
-pub(super) fn slot_and_facade(control_database: &str, key: &str) -> Sql {
+/// [`record`] without its first row.
+pub(super) fn record_and_control_table(control_database: &str, key: &str) -> Sql {
     Sql(format!(
         "{} UNION ALL {} FROM system.tables WHERE database = {} AND name = {}",
-        slot_and_binding(control_database, key).0,
+        record_and_binding(control_database, key).0,
         no_record(2, "create_table_query"),
         literal(control_database),
-        literal(FACADE_TABLE),
+        literal(CONTROL_TABLE_NAME),
     ))
 }
 
-/// The rows of [`slot`] that are in Keeper.
-pub(super) fn slot_and_binding(control_database: &str, key: &str) -> Sql {
+/// The rows of [`record`] that are in Keeper.
+pub(super) fn record_and_binding(control_database: &str, key: &str) -> Sql {
     records(control_database, &Vec::from_iter(BTreeSet::from([key, BINDING_KEY]))).here()
 }
 
@@ -493,12 +493,12 @@ fn has_engine(engines: &[&str]) -> String {
     )
 }
 
-/// B-5: every facade, over all databases.
-pub fn facades() -> Inner {
+/// B-5: every control table, over all databases.
+pub fn control_tables() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, database, create_table_query FROM system.tables \
          WHERE {OWN_DATABASES} AND engine = 'KeeperMap' AND name = {}",
-        literal(FACADE_TABLE)
+        literal(CONTROL_TABLE_NAME)
     ))
 }
 

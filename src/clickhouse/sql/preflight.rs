@@ -2,7 +2,7 @@
 
 use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
 use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, of_profiles};
-use publication_protocol::authority::control_table::FACADE_TABLE;
+use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use std::collections::BTreeSet;
 
 /// The server's own views are in these databases, and read only system tables.
@@ -21,7 +21,7 @@ pub(in crate::clickhouse) fn policies_and_filters(database: &str, names: &[&str]
 
 /// Views, dictionaries and forwarding tables, of any database, whose text may name or match the target, or is not shown. The
 /// condition only spares the answer texts that cannot; whether a text refers to a name is told by its tokens. And every
-/// facade, which a probe of the cluster may not have been allowed to see (B-5).
+/// control table, which a probe of the cluster may not have been allowed to see (B-5).
 pub fn definitions(target: &str) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables \
@@ -30,7 +30,7 @@ pub fn definitions(target: &str) -> Inner {
          OR (engine = 'KeeperMap' AND name = {}))",
         uses_tables(),
         literal(plain_part(target)),
-        literal(FACADE_TABLE)
+        literal(CONTROL_TABLE_NAME)
     ))
 }
 
@@ -82,12 +82,12 @@ fn plain_part(name: &str) -> &str {
 }
 
 /// Dictionaries that have no CREATE.
-pub fn configured_dictionaries() -> Inner {
+pub(crate) fn configured_dictionaries() -> Inner {
     Inner(format!("SELECT {SERVER}, name, source FROM system.dictionaries WHERE database = ''"))
 }
 
 /// Size, and what the server itself counts as dependent.
-pub fn table_uses(database: &str, names: &[&str]) -> Inner {
+pub(crate) fn table_uses(database: &str, names: &[&str]) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, name, toUInt64(ifNull(total_bytes, 0)) AS bytes, \
          loading_dependent_database AS dependent_databases, loading_dependent_table AS dependent_tables \
@@ -109,7 +109,7 @@ pub fn row_policies(database: &str, names: &[&str]) -> Inner {
 }
 
 /// Whether a system table has a column.
-pub fn system_column(table: &str, column: &str) -> Inner {
+pub(crate) fn system_column(table: &str, column: &str) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, name FROM system.columns WHERE database = 'system' AND table = {} AND name = {}",
         literal(table),
@@ -118,7 +118,7 @@ pub fn system_column(table: &str, column: &str) -> Inner {
 }
 
 /// B-4: of which type it is.
-pub fn system_column_type(table: &str, column: &str) -> Inner {
+pub(crate) fn system_column_type(table: &str, column: &str) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, type AS kind FROM system.columns WHERE database = 'system' AND table = {} AND name = {}",
         literal(table),
@@ -145,7 +145,7 @@ fn on_columns(database: &str, names: &[&str]) -> String {
 }
 
 /// The user's own grants and its roles'.
-pub fn own_grants(wildcards: bool) -> Inner {
+pub(crate) fn own_grants(wildcards: bool) -> Inner {
     grants_where(wildcard(wildcards), "")
 }
 
@@ -171,7 +171,7 @@ fn grants_where(wildcard: &str, others: &str) -> Inner {
     ))
 }
 
-/// K04, G-3: every table of the server under the candidate's replication path, and below the target's.
+/// G-3: every table of the server under the candidate's replication path, and below the target's.
 pub fn paths(candidate: &str, target: Option<&str>) -> Inner {
     let same = format!("zookeeper_path = {}", literal(candidate));
     let prefix = target.map(|path| literal(&format!("{}/", path.trim_end_matches('/'))));
@@ -192,7 +192,7 @@ pub(in crate::clickhouse) fn all_paths() -> Inner {
 }
 
 /// The replicas that Keeper knows.
-pub fn replica_sets(database: &str, names: &[&str]) -> Inner {
+pub(crate) fn replica_sets(database: &str, names: &[&str]) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, table, replica_name, toUInt64(total_replicas) AS total_replicas, \
          mapKeys(replica_is_active) AS replicas FROM system.replicas WHERE database = {} AND table IN ({})",
@@ -201,7 +201,7 @@ pub fn replica_sets(database: &str, names: &[&str]) -> Inner {
     ))
 }
 
-/// K21, B-9: what makes a server refuse a RENAME or a DROP, of this session and of the server.
+/// B-9: what makes a server refuse a RENAME or a DROP, of this session and of the server.
 pub fn limits() -> Inner {
     Inner(format!("{} UNION ALL {}", session_limits().0, server_limits().0))
 }

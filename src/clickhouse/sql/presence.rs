@@ -1,6 +1,6 @@
 //! The read that shows which servers are active in Keeper (J-4).
 
-use super::{SERVER, Sql, facade, literal};
+use super::{SERVER, Sql, control_table, literal};
 
 /// Where DDL workers register by default. Those of 24.8 do not.
 const DDL_WORKERS: &str = "/clickhouse/task_queue/replicas";
@@ -15,6 +15,6 @@ pub(in crate::clickhouse) fn active_nodes(control_database: &str) -> Sql {
          SELECT {} UNION ALL SELECT * FROM (SELECT DISTINCT concat(arrayJoin(extractAll(payload, {})), '/replicas') FROM {} LIMIT {TABLES_MAX})))",
         literal(DDL_WORKERS),
         literal(r#""zookeeperPath":"(/[^"\\]*[^"\\/])/?""#),
-        facade(control_database),
+        control_table(control_database),
     ))
 }

@@ -1,6 +1,6 @@
 //! R-5, R-7: reads over all records of a control table, and over many published targets.
 
-use super::{Inner, SERVER, facade, literals};
+use super::{Inner, SERVER, control_table, literals};
 use publication_protocol::authority::control_table::BINDING_KEY;
 use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::follow::MEMBERSHIP_KEY;
@@ -16,7 +16,7 @@ pub(in crate::clickhouse) fn record_keys(control_database: &str) -> Inner {
          toUInt8(phase NOT IN ({ended}) OR position(payload, '\"receipt\":null') > 0 \
          OR position(payload, '\"fenced\":[{{') > 0) AS open \
          FROM {} WHERE target_key NOT IN ({})",
-        facade(control_database),
+        control_table(control_database),
         literals([BINDING_KEY, MEMBERSHIP_KEY])
     ))
 }
@@ -26,7 +26,7 @@ pub(in crate::clickhouse) fn records(control_database: &str, keys: &[&str]) -> I
     Inner(format!(
         "SELECT {SERVER}, toUInt8(1) AS found, target_key, operation_id, fence_token, phase, dispatch_epoch, payload, \
          toString(payload_sha256) AS payload_sha256, toInt64(_version) AS version FROM {} WHERE target_key IN ({})",
-        facade(control_database),
+        control_table(control_database),
         literals(keys.iter().copied())
     ))
 }

@@ -1,7 +1,7 @@
 //! Statements of a self-test. They can be rendered for tables of its own and for nothing else: a distributed statement
 //! that moves anybody's table takes a permit.
 
-use super::{FACADE_DEFINITION, SERVER, Sql, literal, mutation_of, on_cluster, statement, table};
+use super::{CONTROL_TABLE_DEFINITION, SERVER, Sql, literal, mutation_of, on_cluster, statement, table};
 use publication_protocol::authority::Mutation;
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::types::identity::Random;
@@ -17,7 +17,7 @@ pub struct Scratch {
 /// A distributed statement of a self-test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ScratchStep {
-    /// A KeeperMap table of the facade's form.
+    /// A KeeperMap table of the control table's form.
     CreateMap,
     /// The first of the pair.
     CreateFirst,
@@ -67,14 +67,13 @@ impl Scratch {
         Statement { ddl, cluster: self.cluster.clone() }
     }
 
-    /// Its text.
     pub fn sql(&self, step: ScratchStep) -> Sql {
         let wanted = self.statement(step);
         match &wanted.ddl {
             Ddl::CreateIfNotExists { table: created } => {
                 let form = if step == ScratchStep::CreateMap {
                     let root = literal(&format!("/publication_selftest/{}", self.id));
-                    format!("{FACADE_DEFINITION} ENGINE = KeeperMap({root}) PRIMARY KEY target_key")
+                    format!("{CONTROL_TABLE_DEFINITION} ENGINE = KeeperMap({root}) PRIMARY KEY target_key")
                 } else {
                     "(id UInt64) ENGINE = MergeTree ORDER BY id".to_owned()
                 };

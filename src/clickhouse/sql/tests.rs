@@ -79,12 +79,16 @@ fn there_are_three_forms_of_statement() {
 fn facade_statements() {
     let root = RootId::draw(&Random([0xab; 32]));
     let text = CLUSTERS.into_iter().zip(DATABASES).map(|(cluster, database)| {
-        format!("{}\n{}", create_facade(database, cluster, root).text(), facade_text(database, root).text())
+        format!(
+            "{}\n{}",
+            create_control_table(database, cluster, root).text(),
+            control_table_text(database, root).text()
+        )
     });
     insta::assert_snapshot!(text.collect::<Vec<_>>().join("\n"));
-    let parsed = parse_statement(create_facade("my-db", "ch-cluster", root).text()).unwrap();
+    let parsed = parse_statement(create_control_table("my-db", "ch-cluster", root).text()).unwrap();
     assert_eq!(parsed.cluster, "ch-cluster");
-    let table = named("my-db", FACADE_TABLE);
+    let table = named("my-db", CONTROL_TABLE_NAME);
     assert_eq!(parsed.ddl, Ddl::CreateIfNotExists { table });
     assert!(statement(&parsed).is_none(), "a facade is created with its root or not at all");
 }
@@ -120,7 +124,7 @@ fn reads() {
         unfinished_mutations(database, names[1]),
         count(database, names[2]),
         server(),
-        facades(),
+        control_tables(),
         settings(&["a"]),
         system_column_type("distributed_ddl_queue", "settings"),
         borne(database, &names, &["it's", "t"]),
@@ -129,7 +133,7 @@ fn reads() {
     text.push(tables(database, &names).everywhere(cluster).text().to_owned());
     text.push(look("it's", database, &names, names[0]).here().text().to_owned());
     text.push(exists(database, names[0]).text().to_owned());
-    text.push(slot(database, "k'").text().to_owned());
+    text.push(record(database, "k'").text().to_owned());
     text.push(all_ours("it's").text().to_owned());
     text.push(bootstraps("it's").text().to_owned());
     text.push(queue("it's", &[token.clone(), token]).text().to_owned());
@@ -144,7 +148,7 @@ fn preflight_reads() {
         definitions("a`b.c"),
         definitions("``"),
         configured_dictionaries(),
-        table_uses(database, &names),
+        preflight::table_uses(database, &names),
         row_policies(database, &names),
         system_column("grants", "is_wildcard"),
         grants(database, &names, true),

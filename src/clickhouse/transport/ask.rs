@@ -1,4 +1,4 @@
-//! One inner SELECT, asked of members in either scope.
+//! One inner SELECT, asked of replicas in either scope.
 
 use crate::clickhouse::rows::{Attributed, Read};
 use crate::clickhouse::sql::{Inner, Sql};
@@ -13,7 +13,7 @@ use publication_protocol::types::identity::ServerUuid;
 pub(in crate::clickhouse) enum From<'a> {
     /// One server, about itself.
     Server(&'a Endpoint, &'a ServerUuid),
-    /// One server, about every member of this cluster.
+    /// One server, about every replica of this cluster.
     Cluster(&'a Endpoint, &'a str),
 }
 

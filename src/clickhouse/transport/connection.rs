@@ -23,7 +23,7 @@ use std::time::Duration;
 /// What a connection is made from: a Secret, a CA, a PublicationCluster.
 #[derive(Clone)]
 pub struct ConnectionSpec {
-    /// One for each member.
+    /// One for each replica.
     pub endpoints: Vec<Endpoint>,
     /// Any characters but control characters.
     pub user: String,
@@ -35,7 +35,7 @@ pub struct ConnectionSpec {
     pub timeouts: Timeouts,
     /// Cluster name in `system.clusters`.
     pub cluster: String,
-    /// Database of the facade.
+    /// Database of the control table.
     pub control_database: String,
     /// Servers that endpoints are known to reach, by label; may be empty (B-2).
     pub known_servers: BTreeMap<String, ServerUuid>,
@@ -135,7 +135,7 @@ impl Connection {
         self
     }
 
-    /// One for each member, in the order of the spec.
+    /// One for each replica, in the order of the spec.
     pub fn endpoints(&self) -> &[Endpoint] {
         &self.endpoints
     }
@@ -145,7 +145,7 @@ impl Connection {
         &self.cluster
     }
 
-    /// Database of the facade.
+    /// Database of the control table.
     pub fn control_database(&self) -> &str {
         &self.control_database
     }

@@ -95,7 +95,7 @@ const REFUSED_BEFORE_WRITING: &[u32] = &[
 ];
 
 /// C-5: what an exception says about a mutation.
-pub fn mutation_outcome(mutation: &Mutation, error: ServerError) -> MutationOutcome {
+pub(crate) fn mutation_outcome(mutation: &Mutation, error: ServerError) -> MutationOutcome {
     match (mutation, error.keeper) {
         (Mutation::Insert(_), Some(KeeperError::NodeExists | KeeperError::Refused))
         | (Mutation::Update { .. }, Some(KeeperError::BadVersion | KeeperError::Refused)) => {

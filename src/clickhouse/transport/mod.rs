@@ -47,7 +47,7 @@ use tracing::instrument::WithSubscriber;
 use tracing::subscriber::NoSubscriber;
 use wire::{Connector, Gate, Opening, Traffic, Wire};
 
-/// Longest answer of a read. 64 members with health, views and tables stay far below.
+/// Longest answer of a read. 64 replicas with health, views and tables stay far below.
 const READ_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Most rows of a read: a thousand queue entries on as many hosts as a cluster may have, and more. An empty row is a byte or
 /// two on the wire, and many times that in memory.
@@ -99,7 +99,7 @@ pub struct Timeouts {
     pub read: Duration,
     /// One mutation of the control table, all of it.
     pub mutation: Duration,
-    /// How long a server waits for the members before it answers a distributed statement.
+    /// How long a server waits for the replicas before it answers a distributed statement.
     pub ddl_wait: Duration,
     /// M: `send_deadline_ms`; after this no byte of a distributed statement leaves.
     pub ddl_send: Duration,
@@ -124,7 +124,7 @@ pub(super) struct Headers(pub(super) Vec<(&'static str, String)>);
 
 /// What a one-shot call gave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OneShot {
+pub(crate) struct OneShot {
     /// What came back.
     pub answer: Answer,
     /// Connections or requests, whichever is more; anything but 1 is a correctness failure. A call that did not get as far as a connection

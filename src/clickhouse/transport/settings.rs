@@ -63,7 +63,7 @@ fn pinned(settings: &'static [(&'static str, &'static str)]) -> impl Iterator<It
     settings.iter().map(|(name, value)| (*name, (*value).to_owned()))
 }
 
-/// B-2: all members or none, and none of them holds a read up. It carries what writes are sent with as well, where it has
+/// B-2: all replicas or none, and none of them holds a read up. It carries what writes are sent with as well, where it has
 /// no effect: a profile that refuses one of those refuses the first read, and nothing is half done (B-4).
 pub(in crate::clickhouse) fn read(limit: Duration, ddl_wait: Duration) -> Settings {
     let own = [

@@ -50,7 +50,7 @@ pub(super) async fn handle(cluster: &Resolved<'_>, ctx: &Context) -> kube::Resul
 fn release_claims(cluster: &Resolved<'_>, ctx: &Context) -> bool {
     let shared = &ctx.shared;
     // A witness that the cache shows is counted in `in_use`, or the platform gave it up.
-    for publication in cluster.publications.iter().filter(|p| p.holds_slot()) {
+    for publication in cluster.publications.iter().filter(|p| p.holds_record()) {
         shared.claims.give_back(&publication.uid().unwrap_or_default());
     }
     shared.claims.keep(|| shared.caches.tables().iter().filter_map(|p| p.uid()).collect());

@@ -4,7 +4,7 @@ use super::Context;
 use super::observe::Replicas;
 use super::resolve::Resolved;
 use crate::clickhouse::ddl::local::create_replica;
-use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog, MemberProcesses, records};
+use crate::clickhouse::{Authority, DistributedDdl, ReplicaCatalog, ReplicaProcesses, records};
 use crate::cluster_access::credentials::deadlines;
 use crate::cluster_access::names;
 use crate::environment::{System, now};
@@ -16,8 +16,8 @@ use kube::{Resource, ResourceExt};
 use publication_protocol::driver::bootstrap::Progress;
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::driver::verdict::follow::{follow_cluster, follow_record, follow_target};
-use publication_protocol::driver::verdict::{Outcome, Ports, SlotName};
-use publication_protocol::observation::inventory::Member;
+use publication_protocol::driver::verdict::{Outcome, Ports, RecordName};
+use publication_protocol::observation::inventory::Replica;
 use publication_protocol::observation::unread::read_failure;
 use publication_protocol::placement::new_server::candidate_copies;
 use publication_protocol::placement::{CopiesAsk, keeps_pins};
@@ -55,9 +55,9 @@ pub(super) async fn after_bootstrap(
     let connection = || Arc::clone(&replicas.connection);
     let ports = Ports {
         control: &Metered::new(Authority::new(connection()), &ctx.shared.metrics),
-        catalog: &MemberCatalog::new(connection()),
+        catalog: &ReplicaCatalog::new(connection()),
         ddl: &DistributedDdl::new(connection(), Arc::new(now)),
-        processes: &MemberProcesses::new(connection()),
+        processes: &ReplicaProcesses::new(connection()),
         environment: &System,
     };
     let follower = Follower { cluster, replicas, root, ctx, ports };
@@ -83,7 +83,7 @@ struct Follower<'a> {
     replicas: &'a Replicas,
     root: RootId,
     ctx: &'a Context,
-    ports: Ports<'a, Metered<'a, Authority>, MemberCatalog, DistributedDdl, MemberProcesses, System>,
+    ports: Ports<'a, Metered<'a, Authority>, ReplicaCatalog, DistributedDdl, ReplicaProcesses, System>,
 }
 
 impl Follower<'_> {
@@ -103,7 +103,7 @@ impl Follower<'_> {
     /// Returns what the status shows until the next reconcile has found the new binding.
     async fn announce(&self) -> Finding {
         let inventory = &self.replicas.inventory;
-        let (replicas, shards) = (inventory.members.len(), inventory.shards().len());
+        let (replicas, shards) = (inventory.replicas.len(), inventory.shards().len());
         let note = format!("the control table is now bound to {replicas} replica(s) in {shards} shard(s)");
         tracing::info!(inventory = %inventory.digest(), "{note}");
         let event = event(EventType::Normal, "MembershipChanged", "Rebind", &note);
@@ -122,15 +122,17 @@ impl Follower<'_> {
         let (listed, has_new) = (records::list(connection).await?, self.has_new_server(followed));
         let keys = listed.iter().filter(|(_, row)| row.open || has_new).map(|(key, _)| key.as_str());
         let (mut behind, mut unseen) = (Vec::new(), Vec::new());
-        records::read(connection, &Vec::from_iter(keys), |slot| {
-            let (names, known) = (&slot.record.payload.names, &slot.record.payload.inventory);
-            if is_behind(&slot.record, inventory) {
-                behind.push(self.slot(names));
+        records::read(connection, &Vec::from_iter(keys), |stored| {
+            let (names, known) = (&stored.record.payload.names, &stored.record.payload.inventory);
+            if is_behind(&stored.record, inventory) {
+                behind.push(self.record_name(names));
             }
             if has_new
-                && (known != inventory || slot.record.is_move() || !slot.record.payload.verdicts.is_empty())
+                && (known != inventory
+                    || stored.record.is_move()
+                    || !stored.record.payload.verdicts.is_empty())
             {
-                unseen.push(self.slot(names));
+                unseen.push(self.record_name(names));
             }
         })
         .await?;
@@ -145,20 +147,20 @@ impl Follower<'_> {
     }
 
     fn has_new_server(&self, followed: &Followed) -> bool {
-        let is_new = |member: &Member| followed.joined_ms(&member.server_uuid, now()).is_some();
-        !self.cluster.object.spec.suspend && self.replicas.inventory.members.iter().any(is_new)
+        let is_new = |replica: &Replica| followed.joined_ms(&replica.server_uuid, now()).is_some();
+        !self.cluster.object.spec.suspend && self.replicas.inventory.replicas.iter().any(is_new)
     }
 
-    fn slot(&self, Names { cluster, database, target, .. }: &Names) -> SlotName {
+    fn record_name(&self, Names { cluster, database, target, .. }: &Names) -> RecordName {
         let (cluster, database, target) = (cluster.clone(), database.clone(), target.clone());
         let declared_internal_replication = self.cluster.object.spec.declare.internal_replication;
-        SlotName { root: self.root, cluster, database, target, declared_internal_replication }
+        RecordName { root: self.root, cluster, database, target, declared_internal_replication }
     }
 
     /// Names the target in a finding. If something was `done`, wakes whatever has waited for it.
     fn about(
         &self,
-        SlotName { database, target, .. }: &SlotName,
+        RecordName { database, target, .. }: &RecordName,
         done: Result<bool, Finding>,
     ) -> Result<(), Finding> {
         let named = |why: Finding| {
@@ -177,34 +179,34 @@ impl Follower<'_> {
     }
 
     /// The targets that are not one table on the replicas of each shard, from one read of each server.
-    async fn diverged<'n>(&self, names: &'n [SlotName]) -> Result<Vec<&'n SlotName>, Finding> {
+    async fn diverged<'n>(&self, names: &'n [RecordName]) -> Result<Vec<&'n RecordName>, Finding> {
         if names.is_empty() {
             return Ok(Vec::new());
         }
         let asked = Vec::from_iter(names.iter().map(|it| (it.database.as_str(), it.target.as_str())));
         let found = records::targets(&self.replicas.connection, &asked).await?;
-        let differs = |name: &&SlotName| {
+        let differs = |name: &&RecordName| {
             let key = (name.database.clone(), name.target.clone());
-            let path = |member: &Member| {
-                let (_, tables) = found.iter().find(|(server, _)| *server == member.server_uuid)?;
+            let path = |replica: &Replica| {
+                let (_, tables) = found.iter().find(|(server, _)| *server == replica.server_uuid)?;
                 Some(&tables.get(&key)?.identity()?.zookeeper_path)
             };
-            let pairs = self.replicas.inventory.members.windows(2);
+            let pairs = self.replicas.inventory.replicas.windows(2);
             pairs.filter(|two| two[0].shard == two[1].shard).any(|two| path(&two[0]) != path(&two[1]))
         };
         Ok(names.iter().filter(differs).collect())
     }
 
-    async fn record(&self, name: &SlotName) -> Result<(), Finding> {
+    async fn record(&self, name: &RecordName) -> Result<(), Finding> {
         let object = self.cluster.object;
         let outcome = follow_record(name, &self.replicas.inventory, deadlines(object), &self.ports).await;
         self.ports
             .control
             .judge(|_| if matches!(outcome, Outcome::Applied(_)) { Cas::Verified } else { Cas::Unknown });
         match outcome {
-            Outcome::Applied(slot) if !slot.record.is_move() => {
+            Outcome::Applied(stored) if !stored.record.is_move() => {
                 let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
-                self.ctx.shared.receipts.keep_of_slot((&namespace, &name), &slot).await;
+                self.ctx.shared.receipts.keep_of_stored((&namespace, &name), &stored).await;
                 Ok(())
             }
             Outcome::Refused(why) | Outcome::Waiting(why, _) => Err(why),

@@ -20,7 +20,7 @@ pub(crate) struct InUse {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct User {
     name: String,
-    /// the members that it is bound to, once it shows them.
+    /// the replicas that it is bound to, once it shows them.
     bound: Option<String>,
 }
 
@@ -33,7 +33,7 @@ impl InUse {
             let operation = status.and_then(|s| s.operation_id.as_deref());
             let listed = operation.is_some_and(|id| cluster.has_given_up(id));
             let orphan = listed && p.metadata.deletion_timestamp.is_none();
-            p.is_of(cluster) && p.holds_slot() && !p.is_finished() && !orphan
+            p.is_of(cluster) && p.holds_record() && !p.is_finished() && !orphan
         };
         let mut users: Vec<User> = publications
             .iter()
@@ -73,7 +73,7 @@ impl InUse {
             .then(|| format!("unfinished publications still use this cluster: {}", listed(self.users.iter())))
     }
 
-    /// What is bound to other members than those that the endpoints reach now.
+    /// What is bound to other replicas than those that the endpoints reach now.
     fn elsewhere(&self, inventory: Option<&str>) -> Option<String> {
         let inventory = inventory?;
         let mut strangers = self

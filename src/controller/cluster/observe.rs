@@ -3,12 +3,12 @@
 use super::Context;
 use super::resolve::Resolved;
 use super::status::Observed;
-use crate::api::{MemberStatus, PublicationCluster};
+use crate::api::{ClusterReplicaStatus, PublicationCluster};
 use crate::clickhouse::catalog::probe::{EndpointProbe, ServerProbe, probe};
-use crate::clickhouse::{Connection, MemberCatalog};
+use crate::clickhouse::{Connection, ReplicaCatalog};
 use crate::cluster_access::credentials::connect_afresh;
 use crate::cluster_access::examination::{
-    among_members, capabilities, control_is_replicated, inventory_of, reach,
+    among_replicas, capabilities, control_is_replicated, inventory_of, reach,
 };
 use crate::environment::now;
 use crate::kubernetes::conditions::cut;
@@ -52,20 +52,20 @@ async fn probe_all(
     let asked_ms = now().boot_ms;
     let probes = probe(&connection).await;
     let answered_ms = now().boot_ms;
-    observed.members = probes.iter().map(member).collect();
+    observed.replicas = probes.iter().map(replica).collect();
     // other connections are made from this list, so it has the discovered rows, whoever has answered.
-    for (member, row) in observed.members.iter_mut().zip(&discovered) {
-        member.shard = discovered.iter().any(|other| other.shard != row.shard).then_some(row.shard.into());
-        (member.replica, member.port) = (row.replica.into(), row.port.into());
-        member.host = cut(&row.host, HOST_BYTES_MAX);
+    for (replica, row) in observed.replicas.iter_mut().zip(&discovered) {
+        replica.shard = discovered.iter().any(|other| other.shard != row.shard).then_some(row.shard.into());
+        (replica.replica, replica.port) = (row.replica.into(), row.port.into());
+        replica.host = cut(&row.host, HOST_BYTES_MAX);
     }
     observed
-        .members
+        .replicas
         .sort_by(|a, b| (a.shard, a.replica, &a.host, a.port).cmp(&(b.shard, b.replica, &b.host, b.port)));
     let servers = answers(probes)?;
     let inventory = inventory_of(cluster, &servers)?;
-    let through_a_replica = MemberCatalog::new(Arc::clone(&connection)).members(&reach(cluster)).await;
-    match among_members(cluster, &inventory, &through_a_replica) {
+    let through_a_replica = ReplicaCatalog::new(Arc::clone(&connection)).replicas(&reach(cluster)).await;
+    match among_replicas(cluster, &inventory, &through_a_replica) {
         Err(finding) if finding.severity == Severity::Warn => observed.warning = Some(finding),
         judged => judged?,
     }
@@ -78,7 +78,7 @@ async fn probe_all(
     }
     if control_is_replicated(&servers) {
         let ask = DatabaseAsk::new(connection.control_database(), LogEntries::NONE);
-        let database = MemberCatalog::new(Arc::clone(&connection)).database(&ask).await;
+        let database = ReplicaCatalog::new(Arc::clone(&connection)).database(&ask).await;
         let subject = format!("controlDatabase: {}", ask.database);
         if let Some(finding) = database.admit(&subject, &inventory).err().into_iter().flatten().next() {
             return Err(finding);
@@ -102,17 +102,17 @@ fn answers(probes: Vec<EndpointProbe>) -> Result<Vec<ServerProbe>, Finding> {
     read_failures(&failures).map_or(Ok(servers), Err)
 }
 
-fn member(probe: &EndpointProbe) -> MemberStatus {
+fn replica(probe: &EndpointProbe) -> ClusterReplicaStatus {
     let Ok(server) = &probe.answer else {
         let (host, port) = probe.label.rsplit_once(':').unwrap_or((&probe.label, "0"));
-        return MemberStatus {
+        return ClusterReplicaStatus {
             host: host.to_owned(),
             port: port.parse().unwrap_or(0),
-            ..MemberStatus::default()
+            ..ClusterReplicaStatus::default()
         };
     };
     let own = server.view.iter().find(|row| row.is_local);
-    MemberStatus {
+    ClusterReplicaStatus {
         shard: own
             .filter(|own| server.view.iter().any(|row| row.shard != own.shard))
             .map(|own| own.shard.into()),

@@ -6,9 +6,9 @@ use super::resolve::Resolved;
 use super::status::{Examined, Observed, project};
 use crate::api::{ClusterPublication, PublicationSet};
 use crate::clickhouse::catalog::probe::{ServerProbe, probe};
-use crate::clickhouse::{Authority, BootstrapOutcome, Connection, DistributedDdl, MemberCatalog};
+use crate::clickhouse::{Authority, BootstrapOutcome, Connection, DistributedDdl, ReplicaCatalog};
 use crate::cluster_access;
-use crate::cluster_access::examination::{control_is_replicated, facade_facts};
+use crate::cluster_access::examination::{control_is_replicated, control_table_facts};
 use crate::controller::publication::reconcile::end_lost;
 use crate::controller::set_cache::is_forbidden;
 use crate::environment::{System, now};
@@ -18,7 +18,7 @@ use crate::telemetry::metered::{Cas, Dispatched, Metered};
 use kube::api::ListParams;
 use kube::core::NamespaceResourceScope;
 use kube::{Resource, ResourceExt};
-use publication_protocol::authority::control_table::FacadeFact;
+use publication_protocol::authority::control_table::ControlTableFact;
 use publication_protocol::driver::bootstrap::{
     ClusterPort, CreateOutcome, Progress, Publication, TableSearch, TablesFound, pass,
 };
@@ -84,13 +84,13 @@ impl ClusterPort for Port<'_> {
     async fn find_tables(&self, search: &TableSearch) -> TablesFound {
         let names: Vec<&str> = search.names.iter().map(String::as_str).collect();
         let targets: Vec<&str> = search.retired_of.iter().map(String::as_str).collect();
-        MemberCatalog::new(Arc::clone(&self.connection)).borne(&search.database, &names, &targets).await
+        ReplicaCatalog::new(Arc::clone(&self.connection)).borne(&search.database, &names, &targets).await
     }
 
-    async fn probe_control_tables(&self) -> Vec<FacadeFact> {
+    async fn probe_control_tables(&self) -> Vec<ControlTableFact> {
         let probes = probe(&self.connection).await;
         let servers: Vec<ServerProbe> = probes.into_iter().filter_map(|probe| probe.answer.ok()).collect();
-        facade_facts(self.connection.control_database(), &servers)
+        control_table_facts(self.connection.control_database(), &servers)
     }
 
     async fn save_root(&self, progress: &Progress, finding: &Finding) -> bool {

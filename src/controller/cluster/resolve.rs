@@ -3,7 +3,7 @@
 use super::guard::InUse;
 use super::observe::Replicas;
 use crate::api::{ClusterPublication, PublicationCluster};
-use crate::cluster_access::examination::facade_facts;
+use crate::cluster_access::examination::control_table_facts;
 use crate::cluster_access::status::stage;
 use crate::controller::shared::Caches;
 use crate::kubernetes::finalizer::has_finalizer;
@@ -58,7 +58,7 @@ impl<'a> Resolved<'a> {
             in_use: InUse::of(object, &publications).with_undecodable(&undecodable),
             published_under: roots.chain(undecodable.iter().map(|witness| witness.root)).collect(),
             publications,
-            root: status.and_then(|status| RootId::try_from(status.facade_root.clone()?).ok()),
+            root: status.and_then(|status| RootId::try_from(status.control_table_root.clone()?).ok()),
             stage: status.map(stage).unwrap_or_default(),
         })
     }
@@ -76,7 +76,7 @@ impl<'a> Resolved<'a> {
             published_under: self.published_under.clone(),
             in_use: !self.in_use.is_free(),
             inventory: replicas.inventory.clone(),
-            tables: servers.zip(facade_facts(&spec.control_database, &replicas.servers)).collect(),
+            tables: servers.zip(control_table_facts(&spec.control_database, &replicas.servers)).collect(),
             started: replicas.started.clone(),
         }
     }

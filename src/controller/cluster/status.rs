@@ -2,8 +2,8 @@
 
 use super::guard::InUse;
 use crate::api::{
-    ClusterError, ConditionType, MemberStatus, PublicationCluster, PublicationClusterStatus,
-    REQUESTS_BLOCKED, Reason, Word,
+    ClusterError, ClusterReplicaStatus, ConditionType, PublicationCluster, PublicationClusterStatus, Reason,
+    Word,
 };
 use crate::cluster_access::status::stage;
 use crate::environment::kube_now;
@@ -17,7 +17,7 @@ use publication_protocol::types::rule::Rule;
 /// What the probe found. What it did not find stays as it is in the status.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Observed {
-    pub(crate) members: Vec<MemberStatus>,
+    pub(crate) replicas: Vec<ClusterReplicaStatus>,
     pub(crate) inventory_digest: Option<String>,
     /// Shown as the message of `Ready` while that is true.
     pub(crate) warning: Option<Finding>,
@@ -53,24 +53,24 @@ fn within(
     let generation = cluster.metadata.generation;
     let mut conditions = Conditions::new(&old.conditions, generation, now.clone()).within(room.condition);
     set_ready(&mut conditions, finding, observed.warning.as_ref(), room);
-    set_facade_ready(&mut conditions, stage(&old), progress, finding);
+    set_control_table_ready(&mut conditions, stage(&old), progress, finding);
     in_use.show(&mut conditions, observed.inventory_digest.as_deref());
     upkeep.show(&mut conditions);
     if let Some(why) = observed.warning.as_ref().filter(|it| it.is_about(Rule::W1)) {
-        conditions.raise(REQUESTS_BLOCKED, why);
+        conditions.raise(ConditionType::RequestsBlocked.as_str(), why);
     }
     if cluster.spec.suspend {
         let message = "spec.suspend is true, so the operator sends no new statements";
         conditions.set(ConditionType::Suspended, true, Word::SpecSuspend, message);
     }
-    let mut members = if observed.members.is_empty() { old.members } else { observed.members.clone() };
-    for member in &mut members {
-        member.host = cut(&member.host, room.host);
+    let mut replicas = if observed.replicas.is_empty() { old.replicas } else { observed.replicas.clone() };
+    for replica in &mut replicas {
+        replica.host = cut(&replica.host, room.host);
     }
     PublicationClusterStatus {
         observed_generation: generation,
-        facade_root: progress.root.map(|root| root.to_string()).or(old.facade_root),
-        members,
+        control_table_root: progress.root.map(|root| root.to_string()).or(old.control_table_root),
+        replicas,
         inventory_digest: observed.inventory_digest.clone().or(old.inventory_digest),
         error: finding.map(|finding| ClusterError {
             code: finding.code.as_str().to_owned(),
@@ -103,7 +103,7 @@ fn set_ready(
 }
 
 /// Sets `FacadeReady`. Its reason stores the stage of the bootstrap, and [`stage`] reads it back.
-fn set_facade_ready(
+fn set_control_table_ready(
     conditions: &mut Conditions<'_>,
     before: Stage,
     progress: &Progress,

@@ -87,7 +87,7 @@ fn the_rule_stays_the_clusters_own() {
     assert!(ready.message.ends_with("… (B-1)"), "a long text is cut before its rule");
 }
 
-/// The queue was not shown yet; but the facade has its records, and is never made anew over their loss.
+/// The queue was not shown yet; but the control table has its records, and is never made anew over their loss.
 // proves: B-4, B-6
 #[test]
 fn a_complete_facade_is_known_before_the_queue_is_proved() {

@@ -2,7 +2,7 @@
 
 use super::{Context, cluster_of, status};
 use crate::api::{PublicationCluster, RECLAIM_ANNOTATION, TRANSITION_FINALIZER, TablePlacement};
-use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog};
+use crate::clickhouse::{Authority, DistributedDdl, ReplicaCatalog};
 use crate::cluster_access::credentials::connect;
 use crate::cluster_access::no_cluster;
 use crate::cluster_access::placement::request;
@@ -25,7 +25,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::Instrument;
 
-/// Reconciles one object.
 pub(super) async fn reconcile(object: Arc<TablePlacement>, ctx: Arc<Context>) -> kube::Result<Action> {
     let (namespace, name) = (object.namespace(), object.name_any());
     let span = tracing::error_span!(parent: None, "placement", namespace, object = name);
@@ -162,7 +161,7 @@ async fn driven(
     let control = Metered::new(Authority::new(Arc::clone(&connection)), &shared.metrics);
     let ports = Ports {
         control: &control,
-        catalog: &MemberCatalog::new(Arc::clone(&connection)),
+        catalog: &ReplicaCatalog::new(Arc::clone(&connection)),
         ddl: &Metered::new(DistributedDdl::new(connection, Arc::new(now)), &shared.metrics),
         environment: &System,
     };
@@ -184,8 +183,9 @@ async fn driven(
 
 /// V-1: of two objects for one table the older counts. Two PublicationClusters with one control table are one cluster.
 fn is_first(object: &TablePlacement, cluster: &PublicationCluster, ctx: &Context) -> Result<(), Finding> {
-    let root =
-        |cluster: &PublicationCluster| cluster.status.as_ref().and_then(|status| status.facade_root.clone());
+    let root = |cluster: &PublicationCluster| {
+        cluster.status.as_ref().and_then(|status| status.control_table_root.clone())
+    };
     let is_rival = |other: &TablePlacement| {
         let its = || ctx.shared.caches.clusters.get(&cluster_of(other)).and_then(|its| root(&its));
         (&other.spec.database, &other.spec.table) == (&object.spec.database, &object.spec.table)

@@ -9,7 +9,7 @@ use crate::kubernetes::findings::{error_status, remedy, told};
 use crate::kubernetes::room::Room;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::driver::placement::{Outcome, State, View};
-use publication_protocol::observation::inventory::Member;
+use publication_protocol::observation::inventory::Replica;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Severity;
 
@@ -72,7 +72,7 @@ pub(in crate::controller) fn project(
 }
 
 fn placed(view: &View) -> TablePlacementStatus {
-    let names = |members: &[Member]| members.iter().map(Member::endpoint).collect();
+    let names = |replicas: &[Replica]| replicas.iter().map(Replica::endpoint).collect();
     TablePlacementStatus {
         holders: names(&view.holders),
         wanted: names(&view.wanted),

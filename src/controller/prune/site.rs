@@ -3,7 +3,7 @@
 use super::mentions;
 use crate::api::{PublicationCluster, PublicationPrune};
 use crate::clickhouse::catalog::leftovers;
-use crate::clickhouse::{Authority, MemberCatalog};
+use crate::clickhouse::{Authority, ReplicaCatalog};
 use crate::cluster_access::credentials::{connect, deadlines};
 use crate::cluster_access::{ensure_access, no_cluster, root};
 use crate::controller::shared::Shared;
@@ -24,7 +24,7 @@ pub(super) struct Site {
     pub(super) mentions: Vec<Mention>,
     root: RootId,
     control: Authority,
-    catalog: MemberCatalog,
+    catalog: ReplicaCatalog,
 }
 
 impl Site {
@@ -40,7 +40,7 @@ impl Site {
         let mut tables = leftovers::list(&connection, &cluster.spec.cluster_name, &spec.database).await?;
         tables.retain(|table| spec.target.as_ref().is_none_or(|target| *target == table.names.target));
         let mentions = mentions::read(shared, (&cluster, &connection), &spec.database).await?;
-        let (control, catalog) = (Authority::new(Arc::clone(&connection)), MemberCatalog::new(connection));
+        let (control, catalog) = (Authority::new(Arc::clone(&connection)), ReplicaCatalog::new(connection));
         Ok(Self { cluster, tables, mentions, root, control, catalog })
     }
 
@@ -48,7 +48,7 @@ impl Site {
         &self,
         shared: &Shared,
         request: &PublicationPrune,
-    ) -> Pruner<'_, Authority, MemberCatalog, System> {
+    ) -> Pruner<'_, Authority, ReplicaCatalog, System> {
         Pruner {
             control: &self.control,
             catalog: &self.catalog,

@@ -74,6 +74,6 @@ pub(crate) async fn run(
 fn cluster_hash(cluster: &PublicationCluster) -> Option<u64> {
     let status = cluster.status.as_ref();
     let awaited =
-        status.map(|it| format!("{:?}{:?}{:?}", it.facade_root, it.inventory_digest, it.conditions));
+        status.map(|it| format!("{:?}{:?}{:?}", it.control_table_root, it.inventory_digest, it.conditions));
     spec_hash(cluster, awaited.as_deref())
 }

@@ -46,9 +46,9 @@ pub(super) struct Input {
     pub(super) lifecycle: Lifecycle,
     /// What the driver gets of the object.
     pub(super) state: ObjectState,
-    /// The status shows a slot that is prepared and not dispatched.
+    /// The status shows a record that is prepared and not dispatched.
     pub(super) prepared: bool,
-    /// The deadline ended the object earlier, and its slot is not known to be released.
+    /// The deadline ended the object earlier, and its record is not known to be released.
     pub(super) release_pending: bool,
     /// When the reconcile began, by the wall clock. A deadline that passes later is left to the next reconcile.
     pub(super) begun_ms: u64,
@@ -117,10 +117,10 @@ fn state(object: &ClusterPublication, status: &ClusterPublicationStatus, now_ms:
     let mut state = ObjectState {
         deleted: object.is_called_off(),
         deadline_passed: deadline_passed(object, now_ms),
-        holds_slot: status.holds_slot(),
+        holds_record: status.holds_record(),
         shares_operation: object.spec.invocation_id.is_some(),
         converged: is_true(&status.conditions, ConditionType::CandidateConverged),
-        waits_for_slot: stages::waits_converged(status),
+        waits_for_record: stages::waits_converged(status),
         blocked_by: code.filter(|_| status.outcome == Some(Outcome::Blocked)).map(|code| (code, rule)),
         ..ObjectState::default()
     };

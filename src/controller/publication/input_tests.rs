@@ -32,7 +32,7 @@ fn conditions(kind: &str, reason: &str, message: &str) -> Value {
 // proves: C-14
 #[test]
 fn an_object_holds_the_slot_from_its_witness_until_a_release() {
-    let holds = |change| read(&change, 0).state.holds_slot;
+    let holds = |change| read(&change, 0).state.holds_record;
     assert!(!holds(json!({})));
     assert!(holds(json!({"/status/authorityVersion": 3})));
     assert!(holds(json!({"/status/authorityVersion": 3, "/status/phase": "InProgress"})));
@@ -48,7 +48,7 @@ fn a_deadline_has_passed_or_is_still_to_come() {
     assert_eq!((at(1_001).state.deadline_passed, at(1_001).deadline_ms), (true, None));
 }
 
-/// It says Failed, and is reconciled until its slot is known to be free.
+/// It says Failed, and is reconciled until its record is known to be free.
 // proves: C-10
 #[test]
 fn an_object_whose_slot_may_be_left_is_not_finished() {
@@ -72,8 +72,8 @@ fn the_rule_comes_from_its_field_and_never_from_the_message() {
     };
     let code = ErrorCode::EndpointUnavailable;
     assert_eq!(blocked_by(Some("Blocked"), Some("B-2")), Some((code, Some(Rule::B2))));
-    assert_eq!(blocked_by(Some("Blocked"), None), Some((code, None)), "written by release 0.1.0");
-    assert_eq!(blocked_by(Some("Blocked"), Some("ZZ-9")), Some((code, None)), "written by a later release");
+    assert_eq!(blocked_by(Some("Blocked"), None), Some((code, None)), "a status without a rule");
+    assert_eq!(blocked_by(Some("Blocked"), Some("ZZ-9")), Some((code, None)), "an unknown rule");
     assert_eq!(blocked_by(None, Some("B-2")), None);
 }
 

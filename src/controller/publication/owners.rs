@@ -51,7 +51,7 @@ impl Owners for ObjectOwners {
     }
 }
 
-/// C-11; none = not known. An owner that has ended is asked to release its slot.
+/// C-11; none = not known. An owner that has ended is asked to release its record.
 pub(super) async fn is_gone(
     owner: &Owner,
     (client, scope): (&Client, &Scope),

@@ -62,7 +62,7 @@ fn owners(server: Says, namespaces: &[&str]) -> ObjectOwners {
     }
 }
 
-/// A PREPARED slot is taken only from an owner that the API server says is gone: not from one that it does not tell of.
+/// A PREPARED record is taken only from an owner that the API server says is gone: not from one that it does not tell of.
 // proves: C-11
 #[tokio::test]
 async fn an_owner_is_gone_only_when_a_live_get_shows_it() {

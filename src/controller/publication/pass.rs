@@ -7,7 +7,7 @@ use super::resolve::{Operation, Resolved};
 use super::status::phase_time;
 use super::{Context, log};
 use crate::api;
-use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
+use crate::clickhouse::{Authority, Connection, DistributedDdl, ReplicaCatalog};
 use crate::cluster_access::checks::Runner;
 use crate::cluster_access::credentials::{Asker, connect};
 use crate::controller::{aftermath, repairs};
@@ -50,8 +50,8 @@ pub(super) async fn account_for(
     let each = if of_tables.is_empty() { std::slice::from_ref(whole) } else { of_tables };
     for (table, conclusion) in subject.tables().iter().zip(each) {
         super::retention::tell_upkeep(table, ctx, conclusion);
-        if let Some(slot) = &conclusion.report.slot {
-            ctx.shared.served_waits.note(&table.cluster, &slot.record);
+        if let Some(stored) = &conclusion.report.stored {
+            ctx.shared.served_waits.note(&table.cluster, &stored.record);
         }
     }
     ctx.shared.metrics.record(&whole.report);
@@ -86,7 +86,7 @@ async fn attempt(
     }
     let mut conclusion = run_driver(input, ctx, (operation, request), Arc::clone(&connection), tracker).await;
     // The record's history is short, and an object can wait for a dictionary for longer than that lists it.
-    let is_forgotten = conclusion.report.slot.is_none() && conclusion.listed.is_none();
+    let is_forgotten = conclusion.report.stored.is_none() && conclusion.listed.is_none();
     if is_forgotten && input.status.is_in(api::Phase::Completed) && conclusion.report.end != End::Halted {
         conclusion.report = Report::of_nothing(End::Succeeded, Vec::new());
     }
@@ -109,7 +109,7 @@ pub(super) async fn settle(
         return Vec::new();
     }
     let target = (input.object.spec.database.as_str(), input.object.spec.target.as_str());
-    let record = report.slot.as_ref().map(|slot| &slot.record).or(listed.as_ref().map(|it| &it.record));
+    let record = report.stored.as_ref().map(|stored| &stored.record).or(listed.as_ref().map(|it| &it.record));
     let left = aftermath::settle(connection, target, report, record).await;
     let waits = may_wait && report.end == End::Succeeded;
     let (stale, rest) = left.into_iter().partition(|finding| waits && finding.severity > Severity::Warn);
@@ -159,7 +159,7 @@ async fn run_driver(
     let control = Metered::new(Authority::new(Arc::clone(&connection)), metrics);
     let ports = Ports {
         control: &control,
-        catalog: &MemberCatalog::new(connection),
+        catalog: &ReplicaCatalog::new(connection),
         ddl: &Metered::new(ddl.clone(), metrics),
         owners: &owners(input, ctx, operation),
         environment: &System,

@@ -97,7 +97,7 @@ pub(crate) async fn reconcile(object: Arc<ClusterPublication>, ctx: Arc<Context>
     let work = async {
         let input = Input::new(object, &caches.written, now().wall_ms).among(&ctx.shared);
         if ctx.pending_releases.take(&input.object) {
-            release_slot(&input, &ctx).await;
+            release_record(&input, &ctx).await;
             // The API server shows the object as finished, and the cache has yet to.
             if input.lifecycle != Lifecycle::Finished {
                 return Ok(Action::await_change());
@@ -206,9 +206,9 @@ fn is_given_up(input: &Input, ctx: &Context, resolved: &Resolved) -> bool {
     cluster.is_some_and(|cluster| ids.iter().flatten().any(|id| cluster.has_given_up(id)))
 }
 
-/// Releases the slot of a finished object, as if the object were deleted (C-10). If that fails, the object that waits for
-/// the slot asks for it again.
-async fn release_slot(input: &Input, ctx: &Context) {
+/// Releases the record of a finished object, as if the object were deleted (C-10). If that fails, the object that waits for
+/// the record asks for it again.
+async fn release_record(input: &Input, ctx: &Context) {
     let mut resolved = resolve(input, ctx).await;
     let Ok(operation) = &mut resolved.operation else { return };
     operation.intent.deleted = true;

@@ -59,7 +59,7 @@ pub(super) fn facts<'a>(
     let listed = conclusion.listed.as_deref();
     // H-2: the operation may have run under the id that another Kubernetes cluster gave it.
     let recorded =
-        report.slot.as_ref().map(|slot| slot.record.operation).or(listed.map(|it| it.entry.operation));
+        report.stored.as_ref().map(|stored| stored.record.operation).or(listed.map(|it| it.entry.operation));
     status::Facts {
         generation: object.metadata.generation,
         deleted: object.is_deleted(),
@@ -96,7 +96,7 @@ pub(super) async fn write(
     if written.is_ok() && new != *old {
         super::gate::announce(input, ctx, &new, conclusion);
     }
-    if written.is_ok() && !new.holds_slot() {
+    if written.is_ok() && !new.holds_record() {
         ctx.shared.claims.give_back(&input.uid);
     }
     // After any other error the status may have been written, or never will be.

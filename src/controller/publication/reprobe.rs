@@ -11,8 +11,8 @@ use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::rule::Rule;
 
-/// B-5: the cluster's status says of its members and its facade what the last probe saw. A pass that saw otherwise has it
-/// probed again, once for each change of mind; one that saw the facade missing on a member each time, for a probe fills it (B-6).
+/// B-5: the cluster's status says of its replicas and its control table what the last probe saw. A pass that saw otherwise has it
+/// probed again, once for each change of mind; one that saw the control table missing on a replica each time, for a probe fills it (B-6).
 pub(crate) fn probe_cluster(object: &ClusterPublication, ctx: &Context, conclusion: &Conclusion) {
     use ErrorCode::{
         AccessDenied, AuthorityConflict, AuthorityLost, CapabilityMissing, CredentialsInvalid,
@@ -52,7 +52,7 @@ fn has_unreported_outage(object: &ClusterPublication, ctx: &Context, report: &Re
     outage && cluster.status.as_ref().is_some_and(|status| is_true(&status.conditions, ConditionType::Ready))
 }
 
-/// B-6: a member came back without the facade.
+/// B-6: a replica came back without the control table.
 fn is_missing(finding: &Finding) -> bool {
     finding.is_about(Rule::B5)
         && (finding.code, finding.severity) == (ErrorCode::AuthorityUnavailable, Severity::Block)

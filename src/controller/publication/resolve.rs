@@ -51,7 +51,7 @@ struct Permitted {
 }
 
 /// The cluster, if it lets the object publish. C-10: an object that has lost its access still gets the cluster, with the
-/// finding, to release a prepared slot that others would wait for.
+/// finding, to release a prepared record that others would wait for.
 async fn permitted_cluster(input: &Input, shared: &Shared) -> Result<Permitted, Finding> {
     let cluster = cluster(input, shared).await?;
     let (entries, denied) = match admitted(&shared.client, &input.object, &cluster).await {
@@ -88,7 +88,7 @@ fn operation(
 ) -> Result<Operation, Finding> {
     let object = &input.object;
     // A table of a set has started when any has.
-    if !input.state.holds_slot {
+    if !input.state.holds_record {
         not_going(object, &cluster)?;
     }
     let root = cluster_access::root(&cluster)?;

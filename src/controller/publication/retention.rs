@@ -20,8 +20,8 @@ pub(super) fn tell_upkeep(input: &Input, ctx: &Context, conclusion: &Conclusion)
     // Somebody may take the finalizer off a deleted object. The upkeep then goes by the cluster's `recovery`.
     let mut upkeep = Upkeep::new(Vec::new());
     upkeep.automatic_repair = input.object.is_deleted();
-    let slot = conclusion.report.slot.as_ref();
-    if !retains && slot.is_none_or(|slot| upkeep.due_ms(&slot.record).is_none()) {
+    let stored = conclusion.report.stored.as_ref();
+    if !retains && stored.is_none_or(|stored| upkeep.due_ms(&stored.record).is_none()) {
         return;
     }
     let wrote = !conclusion.report.passed.is_empty() || extension.retention.moves.is_some();

@@ -4,7 +4,7 @@ use super::input::Input;
 use super::resolve::{Operation, Resolved};
 use super::{pass, report, status};
 use crate::api::{ClusterPublication, PublicationCluster};
-use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
+use crate::clickhouse::{Authority, Connection, DistributedDdl, ReplicaCatalog};
 use crate::cluster_access::intent;
 use crate::cluster_access::terms::terms;
 use crate::environment::{System, kube_now, now};
@@ -52,7 +52,7 @@ impl Publication {
         };
         let ports = Ports {
             control: &Authority::new(Arc::clone(connection)),
-            catalog: &MemberCatalog::new(Arc::clone(connection)),
+            catalog: &ReplicaCatalog::new(Arc::clone(connection)),
             ddl: &DistributedDdl::new(Arc::clone(connection), Arc::new(now)),
             owners: &OnlyOwner,
             environment: &System,

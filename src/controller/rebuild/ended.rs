@@ -18,8 +18,8 @@ use std::time::Duration;
 
 const AGAIN: Duration = Duration::from_secs(10);
 
-/// Lists a success in the control table, and then annotates the object and removes its finalizer. An object that ended under
-/// an older release comes here too, once.
+/// Lists a success in the control table, and then annotates the object and removes its finalizer. An object that has ended
+/// and lacks the annotation comes here too, once.
 pub(super) async fn let_go(object: &TableRebuild, ctx: &Context) -> kube::Result<Action> {
     let (shared, has_result) = (&ctx.shared, result::has_result(object));
     if !has_result && let Err(why) = remember_success(object, shared).await {

@@ -125,11 +125,11 @@ async fn supervise(shared: &Arc<Shared>) {
 
 /// What a task depends on, besides its tables.
 fn settings(cluster: &PublicationCluster) -> (Option<i64>, Option<&String>, bool, Vec<Endpoint>) {
-    let root_id = cluster.status.as_ref().and_then(|status| status.facade_root.as_ref());
-    (cluster.metadata.generation, root_id, root(cluster).is_ok(), members(cluster))
+    let root_id = cluster.status.as_ref().and_then(|status| status.control_table_root.as_ref());
+    (cluster.metadata.generation, root_id, root(cluster).is_ok(), replicas(cluster))
 }
 
-fn members(cluster: &PublicationCluster) -> Vec<Endpoint> {
+fn replicas(cluster: &PublicationCluster) -> Vec<Endpoint> {
     discovery::endpoints(cluster, &discovery::known(cluster)).unwrap_or_default()
 }
 
@@ -145,12 +145,12 @@ fn tables(cluster: &PublicationCluster, held: &[Requested]) -> BTreeMap<String, 
 }
 
 fn start(shared: &Arc<Shared>, cluster: Arc<PublicationCluster>, tables: BTreeMap<String, Table>) -> Task {
-    let (span, members) = (super::log::cluster(&cluster), members(&cluster).len());
-    let (shared, replicas) = (Arc::clone(shared), Replicas::new(members));
+    let (span, servers) = (super::log::cluster(&cluster), replicas(&cluster).len());
+    let (shared, replicas) = (Arc::clone(shared), Replicas::new(servers));
     let served = Arc::new(Served { shared, cluster, tables, replicas, open: AtomicUsize::new(0) });
     let own = Arc::clone(&served);
     let work = async move {
-        join(join_all((0..members).map(|member| tables::maintain(&own, member))), poll::run(&own)).await;
+        join(join_all((0..servers).map(|replica| tables::maintain(&own, replica))), poll::run(&own)).await;
     };
     Task { served, handle: tokio::spawn(work.instrument(span)) }
 }

@@ -52,7 +52,7 @@ pub(super) async fn run(served: &Served) {
     let mut wait = REPLICA_WAIT.0;
     loop {
         let mut more = false;
-        if let Some((member, server, tables)) =
+        if let Some((replica, server, tables)) =
             served.replicas.best().filter(|_| !served.shared.stop.is_set())
         {
             let sweep = Instant::now() >= sweep_at;
@@ -64,7 +64,7 @@ pub(super) async fn run(served: &Served) {
             match result {
                 Ok(0) => {}
                 Ok(written) => (active_until, more) = (Instant::now() + ACTIVE, written >= ROWS_PER_ROUND),
-                Err(_) => served.replicas.failed(member),
+                Err(_) => served.replicas.failed(replica),
             }
         }
         if !more {

@@ -80,7 +80,7 @@ pub(super) fn of_object(object: &Requested) -> Reply {
         Some(Outcome::Blocked) | None => {
             let blocked = status.outcome.is_some();
             let is_open = |table: &ClusterPublicationStatus| {
-                table.holds_slot() && !table.is_in(crate::api::Phase::Completed)
+                table.holds_record() && !table.is_in(crate::api::Phase::Completed)
             };
             if (blocked || object.whole.is_called_off()) && tables.any(is_open) {
                 message =

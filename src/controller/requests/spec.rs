@@ -2,6 +2,7 @@
 
 use super::object::Requested;
 use crate::api::{self, AccessRule, ClusterPublication, PublicationCluster, PublicationSet};
+use crate::cluster_access::checks;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
@@ -50,7 +51,12 @@ impl Spec {
                 api::decode::<ClusterPublication>(&object).map(|publication| Arc::new(publication).into())
             }
         };
-        Ok(Self { typed: typed.map_err(invalid)?, json: object["spec"].take() })
+        let typed: Requested = typed.map_err(invalid)?;
+        // A secret in a check must not be copied into an object.
+        for table in &typed.tables {
+            checks::list(&table.spec.checks)?;
+        }
+        Ok(Self { typed, json: object["spec"].take() })
     }
 
     pub(super) fn json(&self) -> &Value {

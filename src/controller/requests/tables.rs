@@ -27,40 +27,40 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_
 
 /// The result of a replica's last inspection.
 #[derive(Default)]
-struct Replica {
+struct Inspection {
     server: Option<RequestTables>,
     usable: Vec<String>,
     /// By table. `None` before the first inspection.
     trouble: Option<BTreeMap<String, Finding>>,
 }
 
-/// The members of one cluster, in the order of the spec.
+/// The replicas of one cluster, in the order of the spec.
 pub(super) struct Replicas {
-    known: Mutex<Vec<Replica>>,
+    known: Mutex<Vec<Inspection>>,
     inspect: Vec<Notify>,
 }
 
 impl Replicas {
-    pub(super) fn new(members: usize) -> Self {
-        let (known, inspect) = (0..members).map(|_| (Replica::default(), Notify::new())).unzip();
+    pub(super) fn new(replicas: usize) -> Self {
+        let (known, inspect) = (0..replicas).map(|_| (Inspection::default(), Notify::new())).unzip();
         Self { known: Mutex::new(known), inspect }
     }
 
-    /// The first of the members with the most usable tables, and those tables.
+    /// The first of the replicas with the most usable tables, and those tables.
     pub(super) fn best(&self) -> Option<(usize, RequestTables, Vec<String>)> {
         let known = self.known.lock();
         let usable = known.iter().enumerate().filter(|(_, replica)| !replica.usable.is_empty());
-        let (member, replica) = usable.rev().max_by_key(|(_, replica)| replica.usable.len())?;
-        Some((member, replica.server.clone()?, replica.usable.clone()))
+        let (server, replica) = usable.rev().max_by_key(|(_, replica)| replica.usable.len())?;
+        Some((server, replica.server.clone()?, replica.usable.clone()))
     }
 
-    /// Leaves the member out until it has been inspected again.
-    pub(super) fn failed(&self, member: usize) {
-        self.known.lock()[member].usable.clear();
-        self.inspect[member].notify_one();
+    /// Leaves the replica out until it has been inspected again.
+    pub(super) fn failed(&self, replica: usize) {
+        self.known.lock()[replica].usable.clear();
+        self.inspect[replica].notify_one();
     }
 
-    /// How many tables have a problem on some member.
+    /// How many tables have a problem on some replica.
     pub(super) fn unusable(&self) -> usize {
         let known = self.known.lock();
         let trouble = known.iter().flat_map(|replica| replica.trouble.iter().flatten());
@@ -68,15 +68,15 @@ impl Replicas {
     }
 }
 
-/// Keeps inspecting one member. Each has its own loop, so that one that hangs delays no other.
-pub(super) async fn maintain(served: &Served, member: usize) {
+/// Keeps inspecting one replica. Each has its own loop, so that one that hangs delays no other.
+pub(super) async fn maintain(served: &Served, server: usize) {
     let mut retry = RETRY.0;
     loop {
-        let replica = inspect(served, member).await;
+        let replica = inspect(served, server).await;
         let healthy = replica.trouble.as_ref().is_some_and(BTreeMap::is_empty);
         {
             let mut known = served.replicas.known.lock();
-            known[member] = replica;
+            known[server] = replica;
             // The cluster's own check reports a replica that is down.
             let mut trouble = known.iter().flat_map(|replica| replica.trouble.iter().flatten());
             let worst = trouble.find(|(_, finding)| finding.is_about(Rule::W1)).map(|(_, it)| it.clone());
@@ -87,7 +87,7 @@ pub(super) async fn maintain(served: &Served, member: usize) {
         retry = if healthy { RETRY.0 } else { (retry * 2).min(RETRY.1) };
         tokio::time::sleep(retry).await;
         if healthy {
-            let _ = tokio::time::timeout(INSPECT_EVERY, served.replicas.inspect[member].notified()).await;
+            let _ = tokio::time::timeout(INSPECT_EVERY, served.replicas.inspect[server].notified()).await;
         }
     }
 }
@@ -108,14 +108,14 @@ pub(super) fn report(shared: &Shared, cluster: &PublicationCluster, trouble: Opt
     shared.wake.cluster(ObjectRef::from_obj(cluster));
 }
 
-async fn inspect(served: &Served, member: usize) -> Replica {
+async fn inspect(served: &Served, replica: usize) -> Inspection {
     let connected = connect(&served.shared.client, &served.cluster).await;
-    let server = connected.ok().and_then(|connection| RequestTables::at(connection, member));
-    let before = served.replicas.known.lock()[member].usable.clone();
+    let server = connected.ok().and_then(|connection| RequestTables::at(connection, replica));
+    let before = served.replicas.known.lock()[replica].usable.clone();
     let Some(server) = server else {
         // Clients still get answers while the Secret cannot be read.
-        let server = served.replicas.known.lock()[member].server.clone();
-        return Replica { server, usable: before, trouble: None };
+        let server = served.replicas.known.lock()[replica].server.clone();
+        return Inspection { server, usable: before, trouble: None };
     };
     let (mut usable, mut trouble) = (Vec::new(), BTreeMap::new());
     for (name, table) in &served.tables {
@@ -127,12 +127,12 @@ async fn inspect(served: &Served, member: usize) -> Replica {
         }
         trouble.extend(result.err().filter(|_| table.entry.is_some()).map(|finding| (name.clone(), finding)));
     }
-    Replica { server: Some(server), usable, trouble: Some(trouble) }
+    Inspection { server: Some(server), usable, trouble: Some(trouble) }
 }
 
 /// The Keeper path belongs to one PublicationCluster, so that no second operator or object answers the same rows.
 fn path(served: &Served, table: &str) -> String {
-    let root = served.cluster.status.as_ref().and_then(|status| status.facade_root.as_deref());
+    let root = served.cluster.status.as_ref().and_then(|status| status.control_table_root.as_deref());
     let cluster = served.reference();
     let owner = Canonical::new("request-table/v1").text(&served.shared.kube_uid).maybe(root);
     format!(

@@ -85,11 +85,11 @@ impl Watch {
             .collect();
         let names: Vec<(&str, &str)> =
             published.iter().map(|(.., p)| (p.database.as_str(), p.target.as_str())).collect();
-        let members = records::targets(&connection, &names).await?;
+        let replicas = records::targets(&connection, &names).await?;
         let mut drifted = BTreeMap::new();
         for (key, version, published) in published {
             let name = (published.database.clone(), published.target.clone());
-            let found: Vec<(ServerUuid, TableFact)> = (members.iter())
+            let found: Vec<(ServerUuid, TableFact)> = (replicas.iter())
                 .map(|(server, tables)| {
                     (server.clone(), tables.get(&name).cloned().unwrap_or(TableFact::Absent))
                 })
@@ -112,9 +112,9 @@ impl Watch {
         self.known.retain(|key, (version, _)| listed.get(key).is_some_and(|row| row.version == *version));
         let keys: Vec<&str> =
             listed.keys().filter(|key| !self.known.contains_key(*key)).map(String::as_str).collect();
-        records::read(connection, &keys, |slot| {
-            let version = i64::try_from(slot.version).unwrap_or(i64::MAX);
-            self.known.insert(slot.record.key().to_string(), (version, Published::of(&slot.record)));
+        records::read(connection, &keys, |stored| {
+            let version = i64::try_from(stored.version).unwrap_or(i64::MAX);
+            self.known.insert(stored.record.key().to_string(), (version, Published::of(&stored.record)));
         })
         .await
     }
@@ -140,10 +140,10 @@ fn described(
         Difference::Altered => "has another definition",
         _ => "has changed",
     };
-    let mut members = cluster.status.iter().flat_map(|status| &status.members);
-    let member = members.find(|member| member.server_uuid.as_deref() == Some(server.as_str()));
-    let on = member
-        .map_or_else(|| format!("server {server}"), |member| format!("{}:{}", member.host, member.port));
+    let mut replicas = cluster.status.iter().flat_map(|status| &status.replicas);
+    let replica = replicas.find(|replica| replica.server_uuid.as_deref() == Some(server.as_str()));
+    let on = replica
+        .map_or_else(|| format!("server {server}"), |replica| format!("{}:{}", replica.host, replica.port));
     let others = match differences.len() - 1 {
         0 => String::new(),
         others => format!(" and differs on {others} more"),

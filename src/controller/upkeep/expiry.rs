@@ -5,7 +5,7 @@
 use super::forgotten::Forgotten;
 use super::{manages, owner};
 use crate::api::{PublicationCluster, REQUESTED_AT_ANNOTATION};
-use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, records};
+use crate::clickhouse::{Authority, Connection, DistributedDdl, ReplicaCatalog, records};
 use crate::cluster_access::credentials::{connect, deadlines};
 use crate::controller::aftermath;
 use crate::controller::agenda::{Look, Says, Target};
@@ -21,7 +21,7 @@ use publication_protocol::driver::ports::Owners;
 use publication_protocol::driver::publisher::Ports;
 use publication_protocol::driver::rebuild::turn_key;
 use publication_protocol::driver::upkeep::{self, Outcome, Remembered, Request, Upkeep};
-use publication_protocol::driver::verdict::SlotName;
+use publication_protocol::driver::verdict::RecordName;
 use publication_protocol::driver::{End, Requeue};
 use publication_protocol::record::Owner;
 use publication_protocol::types::code::ErrorCode;
@@ -204,13 +204,13 @@ impl Schedule {
             listed.iter().filter(|(_, row)| row.retains || row.open).map(|(key, _)| key.as_str()).collect();
         let mut upkeep = Upkeep::new(Vec::new());
         upkeep.automatic_repair = self.automatic;
-        records::read(connection, &keys, |slot| {
-            let names = &slot.record.payload.names;
+        records::read(connection, &keys, |stored| {
+            let names = &stored.record.payload.names;
             let soon = now().wall_ms + LOOK_EVERY_MS;
-            let at_ms = upkeep.due_ms(&slot.record);
-            let retains = slot.record.extension.retains();
+            let at_ms = upkeep.due_ms(&stored.record);
+            let retains = stored.record.extension.retains();
             // A publication that is still running may retain a table when it ends.
-            if let Some(at_ms) = at_ms.or((retains && !slot.record.phase.is_final()).then_some(soon)) {
+            if let Some(at_ms) = at_ms.or((retains && !stored.record.phase.is_final()).then_some(soon)) {
                 let target = (names.database.clone(), names.target.clone());
                 let due = self.targets.entry(target).or_insert_with(|| Due { at_ms: soon, ..Due::default() });
                 due.at_ms = due.at_ms.min(at_ms);
@@ -239,7 +239,7 @@ async fn pass(
     let control = Metered::new(Authority::new(Arc::clone(connection)), &shared.metrics);
     let ports = Ports {
         control: &control,
-        catalog: &MemberCatalog::new(Arc::clone(connection)),
+        catalog: &ReplicaCatalog::new(Arc::clone(connection)),
         ddl: &Metered::new(ddl.clone(), &shared.metrics),
         owners: &OtherOwners(shared),
         environment: &System,
@@ -301,7 +301,7 @@ fn request(
     let mut upkeep = Upkeep::new(wanted);
     upkeep.automatic_repair = cluster.repairs_automatically();
     Request {
-        slot: SlotName {
+        stored: RecordName {
             root,
             cluster: cluster.spec.cluster_name.clone(),
             database,
@@ -323,9 +323,9 @@ impl Due {
 
     fn after(&mut self, Outcome { report, written, .. }: &Outcome) {
         let now = now();
-        self.retains |= written.as_ref().is_some_and(|slot| slot.record.extension.retains());
-        self.repairs = match &report.slot {
-            Some(slot) => !slot.record.is_move() && !slot.record.phase.is_final(),
+        self.retains |= written.as_ref().is_some_and(|stored| stored.record.extension.retains());
+        self.repairs = match &report.stored {
+            Some(stored) => !stored.record.is_move() && !stored.record.phase.is_final(),
             // The record could not be read, or the publication is not ours to carry on.
             None => self.repairs && !report.findings.is_empty(),
         };

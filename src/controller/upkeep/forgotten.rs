@@ -4,7 +4,7 @@
 use super::{manages, owner};
 use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::leftovers::retired;
-use crate::clickhouse::{Authority, Connection, MemberCatalog, records};
+use crate::clickhouse::{Authority, Connection, ReplicaCatalog, records};
 use crate::cluster_access::credentials::deadlines;
 use crate::controller::agenda::Target;
 use crate::controller::shared::Shared;
@@ -86,7 +86,7 @@ async fn begin_to_drop(
 ) -> bool {
     let pruner = Pruner {
         control: &Authority::new(Arc::clone(connection)),
-        catalog: &MemberCatalog::new(Arc::clone(connection)),
+        catalog: &ReplicaCatalog::new(Arc::clone(connection)),
         environment: &System,
         root,
         declared_internal_replication: cluster.spec.declare.internal_replication,
@@ -131,15 +131,15 @@ async fn find(
     };
     let keys: BTreeSet<String> = tables.keys().map(target_of).map(key).collect();
     let mut found = Vec::new();
-    records::read(connection, &Vec::from_iter(keys.iter().map(String::as_str)), |slot| {
-        let names = &slot.record.payload.names;
+    records::read(connection, &Vec::from_iter(keys.iter().map(String::as_str)), |stored| {
+        let names = &stored.record.payload.names;
         let start = (names.database.clone(), format!("{}{RETIRED_INFIX}", names.target));
         for ((_, name), uuids) in
             tables.range(&start..).take_while(|(it, _)| target_of(it) == target_of(&start))
         {
             let names = Names { candidate: name.clone(), ..names.clone() };
             let table = Leftover { names, uuids: uuids.clone(), bytes: 0, age_seconds: 0, idle_seconds: 0 };
-            found.extend(forgotten(&slot.record, name).map(|why| (table, why)));
+            found.extend(forgotten(&stored.record, name).map(|why| (table, why)));
         }
     })
     .await?;

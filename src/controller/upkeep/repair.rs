@@ -15,8 +15,8 @@ pub(super) async fn report(
     outcome: &Outcome,
 ) {
     announce((shared, recorder), &cluster.object_ref(&()), (database, table), &outcome.repair).await;
-    if let Some(slot) = outcome.written.as_ref().filter(|slot| !slot.record.is_move()) {
+    if let Some(stored) = outcome.written.as_ref().filter(|stored| !stored.record.is_move()) {
         let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-        shared.receipts.keep_of_slot((&namespace, &name), slot).await;
+        shared.receipts.keep_of_stored((&namespace, &name), stored).await;
     }
 }

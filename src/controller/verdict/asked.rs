@@ -12,9 +12,9 @@ use publication_protocol::verdict::Decision;
 /// What a verdict asks for.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Asked {
-    /// J: a released decision on the operation that holds a slot.
-    Slot(Named, Decision),
-    /// J-4 without a slot.
+    /// J: a released decision on the operation that holds a record.
+    StoredRecord(Named, Decision),
+    /// J-4 without a record.
     Binding {
         inventory: Digest,
         evidence: Digest,
@@ -61,7 +61,7 @@ pub(super) fn asked(object: &PublicationVerdict) -> Result<Asked, Finding> {
             {
                 Ok(Asked::Binding { inventory, evidence })
             }
-            decision => Ok(Asked::Slot(named()?, decision)),
+            decision => Ok(Asked::StoredRecord(named()?, decision)),
         },
     }
 }
@@ -95,11 +95,11 @@ pub(super) mod tests {
         serde_json::from_value(object).unwrap()
     }
 
-    /// Everything that can refuse a verdict before its slot is read is in its own fields.
+    /// Everything that can refuse a verdict before its record is read is in its own fields.
     // proves: J-1
     #[test]
     fn only_its_own_fields_refuse_a_verdict() {
-        assert!(matches!(asked(&verdict(&json!({}))), Ok(Asked::Slot(..))));
+        assert!(matches!(asked(&verdict(&json!({}))), Ok(Asked::StoredRecord(..))));
         assert!(matches!(asked(&verdict(&json!({"decision": "Revert"}))), Ok(Asked::Repair(..))));
         for (change, word) in [
             (json!({"evidenceDigest": "x"}), "evidenceDigest"),

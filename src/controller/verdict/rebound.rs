@@ -25,7 +25,9 @@ pub(super) async fn objections<C: ControlTable, K: Catalog, D, P, E>(
     connection: &Connection,
     ports: &Ports<'_, C, K, D, P, E>,
 ) -> Result<Objections, Finding> {
-    let (Asked::Binding { inventory: wanted, .. } | Asked::Slot(_, Decision::Rebound(wanted))) = asked else {
+    let (Asked::Binding { inventory: wanted, .. } | Asked::StoredRecord(_, Decision::Rebound(wanted))) =
+        asked
+    else {
         return Ok(Objections::default());
     };
     let afresh = look_at_cluster(name, ports).await?;

@@ -7,7 +7,7 @@ use super::rebound::{Objections, objections};
 use crate::api::{
     ClusterPublication, ConditionType, PublicationCluster, PublicationVerdict, PublicationVerdictStatus, Word,
 };
-use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog, MemberProcesses};
+use crate::clickhouse::{Authority, DistributedDdl, ReplicaCatalog, ReplicaProcesses};
 use crate::cluster_access::credentials::{connect, deadlines};
 use crate::cluster_access::{no_cluster, root};
 use crate::controller::log;
@@ -26,7 +26,7 @@ use publication_protocol::driver::placement::{Finalize, finalize};
 use publication_protocol::driver::upkeep::Upkeep;
 use publication_protocol::driver::verdict::excuse::pass_excuse;
 use publication_protocol::driver::verdict::{
-    ClusterName, Outcome, Ports, SlotName, pass, pass_over_cluster, pass_repair, wait,
+    ClusterName, Outcome, Ports, RecordName, pass, pass_over_cluster, pass_repair, wait,
 };
 use publication_protocol::driver::{Memory, Requeue};
 use publication_protocol::types::code::ErrorCode;
@@ -51,7 +51,6 @@ impl From<Outcome> for Judged {
     }
 }
 
-/// Reconciles one object.
 pub(crate) async fn reconcile(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
     let span = log::verdict(&object);
     reconciled(object, ctx).inspect_err(log::failed).instrument(span).await
@@ -77,16 +76,16 @@ async fn reconciled(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube:
         Err(finding) => Outcome::Refused(finding).into(),
         Ok(asked) => consider(&object, asked, &ctx, &uid).await,
     };
-    if let Outcome::Applied(slot) = &outcome {
+    if let Outcome::Applied(stored) = &outcome {
         let (namespace, name) = (object.namespace().unwrap_or_default(), &object.spec.cluster_ref.name);
-        if !slot.record.is_move() {
-            ctx.shared.receipts.keep_of_slot((&namespace, name), slot).await;
+        if !stored.record.is_move() {
+            ctx.shared.receipts.keep_of_stored((&namespace, name), stored).await;
         }
-        let (cluster, names) = (ObjectRef::new(name).within(&namespace), &slot.record.payload.names);
+        let (cluster, names) = (ObjectRef::new(name).within(&namespace), &stored.record.payload.names);
         let target = (names.database.clone(), names.target.clone());
-        if slot.record.extension.retains() {
+        if stored.record.extension.retains() {
             ctx.shared.agenda.look_at(cluster, target, 0, true);
-        } else if Upkeep::new(Vec::new()).due_ms(&slot.record).is_some() {
+        } else if Upkeep::new(Vec::new()).due_ms(&stored.record).is_some() {
             ctx.shared.agenda.look_after(cluster, target, 0);
         }
     }
@@ -157,14 +156,14 @@ async fn judged(
     let control = Metered::new(Authority::new(Arc::clone(&connection)), &ctx.shared.metrics);
     let ports = Ports {
         control: &control,
-        catalog: &MemberCatalog::new(Arc::clone(&connection)),
+        catalog: &ReplicaCatalog::new(Arc::clone(&connection)),
         ddl: &ddl,
-        processes: &MemberProcesses::new(Arc::clone(&connection)),
+        processes: &ReplicaProcesses::new(Arc::clone(&connection)),
         environment: &System,
     };
     let declared = cluster.spec.declare.internal_replication;
     let root = shown_root(&cluster)?;
-    let slot = |named: &Named| SlotName {
+    let stored = |named: &Named| RecordName {
         root,
         cluster: cluster.spec.cluster_name.clone(),
         database: named.database.clone(),
@@ -182,17 +181,17 @@ async fn judged(
         Asked::Finalize(named) => {
             let verdict = Finalize::new(uid, named.operation, named.evidence);
             let ports = (ports.control, ports.catalog, ports.environment);
-            finalize(&slot(&named), &verdict, memory, ports).await
+            finalize(&stored(&named), &verdict, memory, ports).await
         }
-        Asked::Slot(named, decision) => {
+        Asked::StoredRecord(named, decision) => {
             let verdict = Verdict { uid, operation: named.operation, decision, evidence: named.evidence };
             let target = (named.database.clone(), named.target.clone());
             let waits = ctx.shared.served_waits.of(ObjectRef::from_obj(cluster.as_ref()), target);
-            pass(&slot(&named), &verdict, deadlines(&cluster), memory, &waits, &ports).await
+            pass(&stored(&named), &verdict, deadlines(&cluster), memory, &waits, &ports).await
         }
         Asked::Repair(named, direction) => {
             let verdict = RepairVerdict::new(uid, named.operation, direction, named.evidence);
-            pass_repair(&slot(&named), &verdict, deadlines(&cluster), memory, &ports).await
+            pass_repair(&stored(&named), &verdict, deadlines(&cluster), memory, &ports).await
         }
         Asked::Excuse(named) => {
             let mut rollbacks = ctx.shared.caches.publications.state();
@@ -202,7 +201,7 @@ async fn judged(
             // The rollback reads the verdict from the cache.
             rollbacks.iter().for_each(|rollback| ctx.shared.wake.publication(rollback));
             let has_ended = rollbacks.iter().any(|rollback| rollback.is_finished());
-            pass_excuse(&slot(&named), (&uid, has_ended), memory, &control).await
+            pass_excuse(&stored(&named), (&uid, has_ended), memory, &control).await
         }
         Asked::Binding { inventory, evidence } => {
             pass_over_cluster(name, (inventory, evidence), memory, &ports).await
@@ -215,7 +214,7 @@ async fn judged(
 
 /// J: the root that the status shows, ready or not: a verdict may be what makes it ready again (J-4).
 fn shown_root(cluster: &PublicationCluster) -> Result<RootId, Finding> {
-    let shown = cluster.status.as_ref().and_then(|s| s.facade_root.clone());
+    let shown = cluster.status.as_ref().and_then(|s| s.control_table_root.clone());
     // Without one the reason is the cluster's own.
     shown.and_then(|shown| RootId::try_from(shown).ok()).map_or_else(|| root(cluster), Ok)
 }
@@ -229,7 +228,7 @@ fn last_write(outcome: &Outcome) -> Cas {
     }
 }
 
-/// Whoever the verdict concerns looks at the record again now: its own operation, and those that wait for the slot, are
+/// Whoever the verdict concerns looks at the record again now: its own operation, and those that wait for the record, are
 /// fenced out of a name, or see another inventory.
 fn wake(object: &PublicationVerdict, ctx: &Context) {
     let cluster =
@@ -263,9 +262,9 @@ pub(crate) fn project(
     let generation = object.metadata.generation;
     let mut c = Conditions::new(&old.conditions, generation, kube_now());
     match outcome {
-        Outcome::Applied(slot) => {
+        Outcome::Applied(stored) => {
             let message =
-                format!("the verdict is stored in version {} of the Keeper record{warning}", slot.version);
+                format!("the verdict is stored in version {} of the Keeper record{warning}", stored.version);
             c.set(ConditionType::Applied, true, Word::Stored, &message);
         }
         Outcome::AppliedEarlier => {

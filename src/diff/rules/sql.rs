@@ -2,12 +2,11 @@
 
 use super::pair::Pair;
 use super::plan::{Compared, Plan, Value, Way, emptied};
+use crate::author::SERVER;
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
 
-/// This number tells a server from all others, also from one whose disk was cloned.
-pub(crate) const SERVER: &str = "cityHash64(toString(serverUUID()), hostName(), tcpPort())";
 /// The values of all rows that are read for the report have about this many characters at most.
 const SHOWN_CHARACTERS: usize = 8_000_000;
 const VALUE_CHARACTERS_MAX: usize = 1_000;

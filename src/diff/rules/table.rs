@@ -1,10 +1,10 @@
 //! What a comparison needs to know of one table: how its engine merges rows, its keys, its columns and its TTLs.
 
 use super::states::State;
-use super::text::{changes_by_itself, elements, has_outer, reads, rewritten, split};
+use super::text::{elements, has_outer, is_nondeterministic, reads, rewritten, split};
 use publication_protocol::sql::aliases;
 use publication_protocol::sql::data_type::{Kind, Type};
-use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{from_first_bracket, outer_parts, split_arguments, unquoted};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
@@ -53,7 +53,7 @@ pub(crate) enum Storage {
 impl Storage {
     pub(crate) fn of(engine: &str) -> Self {
         match engine {
-            _ if engine.ends_with("MergeTree") => Self::MergeTree,
+            _ if engine.is_merge_tree() => Self::MergeTree,
             _ if QUEUES.contains(&engine) => Self::Queue,
             "KeeperMap" => Self::Keeper,
             _ if engine.starts_with("System") || WITHOUT_ROWS.split(' ').any(|it| it == engine) => {
@@ -102,7 +102,7 @@ impl Listed {
 
     /// Gives the table that has the rows of a Distributed table or of a materialized view with TO, and the cluster of the former.
     pub(crate) fn leads_to(&self) -> Option<(TableName, Option<String>)> {
-        if self.engine == "Distributed" {
+        if self.engine.is_distributed() {
             let engine = Engine::parse(&self.engine_full);
             return Some((TableName { database: engine.text(1)?, table: engine.text(2)? }, engine.text(0)));
         }
@@ -115,7 +115,7 @@ impl Listed {
     }
 
     pub(crate) fn is_materialized_view(&self) -> bool {
-        self.engine == "MaterializedView"
+        self.engine.is_materialized_view()
     }
 }
 
@@ -144,7 +144,7 @@ impl Column {
         Type::parse(&self.data_type).name == "AggregateFunction"
     }
 
-    /// Gives what is compared of a value of this column. That is the result of an aggregate state, or the members of a bitmap.
+    /// Gives what is compared of a value of this column. That is the result of an aggregate state, or the replicas of a bitmap.
     pub(in crate::diff) fn compared(&self, value: &str) -> String {
         State::of(&Type::parse(&self.data_type)).map_or_else(|| value.to_owned(), |it| it.result(value))
     }
@@ -159,7 +159,7 @@ impl Column {
 
     /// Whether a part that lacks this column gives another value in each read.
     pub(in crate::diff) fn has_changing_default(&self) -> bool {
-        self.is_readable() && changes_by_itself(&self.default_expression)
+        self.is_readable() && is_nondeterministic(&self.default_expression)
     }
 }
 
@@ -218,7 +218,7 @@ impl Table {
         aliases::objection(columns.iter().map(|it| it.name.as_str())).map_or(Ok(()), Err)?;
         columns.sort_by_key(|it| it.position);
         let engine = Engine::parse(&listed.engine_full);
-        let family = listed.engine.trim_start_matches("Replicated").trim_start_matches("Shared");
+        let family = listed.engine.without_replicated().trim_start_matches("Shared");
         let first = engine.own_arguments().first().map(String::as_str).unwrap_or_default();
         let merging = match family.strip_suffix("MergeTree") {
             None | Some("") => Merging::Nothing,
@@ -234,13 +234,13 @@ impl Table {
         } else if family == "GraphiteMergeTree" {
             Some("thins its rows out as they age")
         } else {
-            changes_by_itself(&listed.as_select)
+            is_nondeterministic(&listed.as_select)
                 .then_some("calls a function of the clock, of chance or of a dictionary")
         };
         Ok(Self {
             name,
             storage: Storage::of(&listed.engine),
-            is_replicated: listed.engine.ends_with("MergeTree") && family != listed.engine,
+            is_replicated: listed.engine.is_merge_tree() && family != listed.engine,
             may_read_local_tables: Storage::of(&listed.engine) == Storage::Elsewhere
                 && !OTHER_SYSTEMS.iter().any(|it| listed.engine.starts_with(it)),
             merging,

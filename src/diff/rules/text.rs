@@ -59,8 +59,8 @@ pub(super) fn rewritten(text: &str, replace: &mut dyn FnMut(&str, Option<&str>) 
     result + &text[done..]
 }
 
-/// Whether the expression calls a function of the clock, of chance or of a dictionary.
-pub(super) fn changes_by_itself(expression: &str) -> bool {
+/// Whether the expression calls a function such as now(), rand() or dictGet().
+pub(super) fn is_nondeterministic(expression: &str) -> bool {
     let mut found = false;
     rewritten(expression, &mut |name, bracket| {
         found |= bracket.is_some() && Varying::Unrepeatable.applies_to(name);
@@ -93,6 +93,6 @@ mod tests {
             rewritten("f([`at`, now()], 'at now()') > at(at) -- at", &mut replace),
             "f([x, 1], 'at now()') > at(x) -- at"
         );
-        assert!(changes_by_itself("toDate(now64(3))") && !changes_by_itself("now_at + f('now()')"));
+        assert!(is_nondeterministic("toDate(now64(3))") && !is_nondeterministic("now_at + f('now()')"));
     }
 }

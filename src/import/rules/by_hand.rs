@@ -3,6 +3,7 @@
 use super::object::Object;
 use super::schema::Schema;
 use crate::diff::inner_names;
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -85,7 +86,7 @@ impl Schema<'_> {
         statements.push(insert(name));
         statements.extend(views.iter().map(|it| format!("ATTACH {it}")));
         let engine = &present.unwrap_or_else(|| store_of(object, self.objects)).engine;
-        let reason = match engine.starts_with("Replicated") || engine == "KeeperMap" {
+        let reason = match engine.is_replicated() || engine == "KeeperMap" {
             true => "its rows are not copied. Run the INSERT on one server",
             false => "its rows are not copied, and it is not replicated. Run the INSERT on each replica",
         };

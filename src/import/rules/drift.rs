@@ -3,6 +3,7 @@
 use super::fit::Column;
 use super::object::Object;
 use super::schema::{Schema, Scope};
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::quoting::{identifier, literal};
 
 /// Two statements whose texts differ. Versions of ClickHouse print brackets differently, so the new server must print both to compare them.
@@ -78,7 +79,7 @@ impl Schema<'_> {
 /// Gives a statement to compare. Of a view it has only the query and the TO table, because the server derives the columns and the definer.
 fn meaning(object: &Object) -> String {
     match object.leads_to() {
-        _ if !object.engine.ends_with("View") => object.create_table_query.clone(),
+        _ if !object.engine.is_view() => object.create_table_query.clone(),
         Some((to, _)) => format!(
             "CREATE VIEW {}.{} AS {}",
             identifier(&to.database),

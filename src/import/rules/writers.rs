@@ -2,6 +2,7 @@
 
 use super::object::Object;
 use crate::diff::Storage;
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::lexer::has_name;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -43,7 +44,7 @@ pub(in crate::import) fn inlets<'a>(
 }
 
 fn destination(object: &Object, database: &str) -> Option<String> {
-    if object.engine == "Buffer" {
+    if object.engine.is_buffer() {
         let engine = object.parsed_engine();
         return engine.text(1).filter(|_| engine.text(0).as_deref() == Some(database));
     }

@@ -1,6 +1,7 @@
 //! What quotes mean for a field of CSV or TSV: without them, a word may stand for NULL, and spaces may be padding.
 
-use super::{Field, File, Result, refused};
+use super::{Field, File, refused};
+use crate::author::Result;
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::quoting::identifier;
 use std::borrow::Cow;

@@ -1,6 +1,7 @@
 //! Matches the names in a file to the target's columns. No column of either is left out without a word.
 
-use super::{Column, Field, Result, Target, refused};
+use super::{Column, Field, Target, refused};
+use crate::author::Result;
 use publication_protocol::sql::quoting::identifier;
 
 pub(super) struct Header {

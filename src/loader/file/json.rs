@@ -3,7 +3,8 @@
 use super::lines::Lines;
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind, LINE};
-use super::{Column, Header, Layout, Result, refused, unreadable};
+use super::{Column, Header, Layout, refused, unreadable};
+use crate::author::Result;
 use publication_protocol::sql::data_type::Type;
 use publication_protocol::sql::quoting::identifier;
 use serde::de::IgnoredAny;

@@ -1,7 +1,8 @@
 //! The numbered lines of a text. A line ends in LF, CRLF or CR.
 
 use super::stream::Stream;
-use super::{Error, Result, refused, unreadable};
+use super::{refused, unreadable};
+use crate::author::{Error, Result};
 use std::io::{BufRead, BufReader};
 
 /// Of a line, and of a row of several lines. It bounds the memory.

@@ -3,7 +3,8 @@
 //! A later value that contradicts them is refused like any other that does not parse.
 
 use super::upload::{Rows, Step};
-use super::{Field, File, Result};
+use super::{Field, File};
+use crate::author::Result;
 use publication_protocol::sql::data_type::{Kind, Type};
 
 /// The rows up to this size are kept in memory while the answer is open.

@@ -18,12 +18,13 @@ mod unix_time;
 mod upload;
 mod values;
 
+use crate::author::{Error, Result, Session};
 pub(crate) use upload::Upload;
 pub(super) use values::misfit;
 
 use super::definition::settings_of_a_copy;
 use super::target::Column;
-use super::{Error, Query, Result, Session, Target};
+use super::{Query, Target};
 use header::Header;
 use locale::ReadAhead;
 use std::path::PathBuf;

@@ -3,7 +3,8 @@
 use super::stream::{Metered, PARQUET};
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
-use super::{Header, Layout, Result, Session, refused, unreadable};
+use super::{Header, Layout, refused, unreadable};
+use crate::author::{Result, Session};
 use crate::loader::Field as Described;
 use publication_protocol::sql::data_type::Type;
 use serde::Deserialize;

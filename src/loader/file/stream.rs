@@ -1,7 +1,8 @@
 //! The bytes of a file or of standard input. Their first bytes tell the compression, the format and the encoding.
 
 use super::lines::Lines;
-use super::{Result, refused, unreadable};
+use super::{refused, unreadable};
+use crate::author::Result;
 use std::fs::{File, Metadata};
 use std::io::{self, Cursor, Read, Seek};
 use std::os::fd::AsFd;

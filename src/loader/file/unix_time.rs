@@ -2,7 +2,8 @@
 
 use super::text::{Spelling, bind, cast, matches};
 use super::values::{CORRECT, Field, Kind, Reading, Test};
-use super::{File, Header, Result, refused};
+use super::{File, Header, refused};
+use crate::author::Result;
 use publication_protocol::sql::data_type::{self, Type};
 use publication_protocol::sql::quoting::{identifier, literal};
 use std::collections::BTreeMap;

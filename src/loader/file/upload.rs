@@ -2,7 +2,8 @@
 
 use super::locale::Locale;
 use super::stream::Meter;
-use super::{Column, Error, Layout, Result, Session, in_thread, refused};
+use super::{Column, Layout, in_thread, refused};
+use crate::author::{Error, Result, Session};
 use crate::loader::Loaded;
 use futures::FutureExt;
 use http_body_util::{BodyExt, StreamBody};

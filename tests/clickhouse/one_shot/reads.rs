@@ -3,12 +3,12 @@
 use super::{LOST, SECRET_VALUE, clock, token};
 use crate::clickhouse::support::{Script, Server, answer, connection, one_row, server_uuid, slot_with, spec};
 use publication_operator::clickhouse::{
-    Authority, Connection, ConnectionError, ConnectionSpec, DistributedDdl, Endpoint, MemberCatalog,
+    Authority, Connection, ConnectionError, ConnectionSpec, DistributedDdl, Endpoint, ReplicaCatalog,
 };
 use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl};
 use publication_protocol::observation::failure::ReadFailure::{self, NoAnswer};
 use publication_protocol::observation::failure::Silence;
-use publication_protocol::observation::members::{MembersAsk, Scope};
+use publication_protocol::observation::replicas::{ReplicasAsk, Scope};
 use publication_protocol::observation::unread::read_failures;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -102,20 +102,20 @@ async fn a_read_has_as_many_rows_as_the_server_has_sent() {
     }
 }
 
-/// Which read, at which member; what the text is stays where it is.
+/// Which read, at which replica; what the text is stays where it is.
 // proves: B-2, C-4
 #[tokio::test]
 async fn a_text_that_is_not_utf_8_is_told_from_garbage() {
     let text = [SECRET_VALUE.as_bytes(), &[0xff, 0xfe]].concat();
     let whole = slot_with(SECRET_VALUE.as_bytes());
-    let (of_slot, of_catalogs) = (slot_with(&text), look_with(&text));
+    let (of_stored, of_catalogs) = (slot_with(&text), look_with(&text));
     let at = |server: &Server| format!("127.0.0.1:{}", server.port);
 
     let server = Server::start(Script::KeepAlive(whole)).await;
     let read = Authority::new(connection(server.port)).read_all("k").await;
     assert_eq!((read.failures, read.rows.len()), (vec![], 1), "the same row decodes if it is text");
 
-    let server = Server::start(Script::KeepAlive(of_slot)).await;
+    let server = Server::start(Script::KeepAlive(of_stored)).await;
     let read = Authority::new(connection(server.port)).read_all("k").await;
     assert_eq!(read.failures, [(at(&server), ReadFailure::NotText("the control table"))]);
     let message = read_failures(&read.failures).unwrap().message;
@@ -123,7 +123,7 @@ async fn a_text_that_is_not_utf_8_is_told_from_garbage() {
     assert!(message.contains("not UTF-8") && !message.contains(SECRET_VALUE), "{message}");
 
     let server = Server::start(Script::KeepAlive(of_catalogs)).await;
-    let ask = MembersAsk {
+    let ask = ReplicasAsk {
         scope: Scope::Each,
         cluster: "main".into(),
         database: "d".into(),
@@ -131,11 +131,11 @@ async fn a_text_that_is_not_utf_8_is_told_from_garbage() {
         health_of: None,
         count_of: None,
     };
-    let answer = MemberCatalog::new(connection(server.port)).members(&ask).await;
+    let answer = ReplicaCatalog::new(connection(server.port)).replicas(&ask).await;
     assert_eq!(answer.failures, [(at(&server), ReadFailure::NotText("the system tables"))]);
 }
 
-/// A look at a member that has this version and nothing else.
+/// A look at a replica that has this version and nothing else.
 fn look_with(version: &[u8]) -> Vec<u8> {
     let server = server_uuid();
     one_row(&[
@@ -168,7 +168,7 @@ async fn only_endpoints_without_connection_or_keeper_are_passed_over() {
     assert_eq!(ddl.scans(), 0);
     assert_eq!(ddl.scan("main", &[token()]).await, Err(ReadFailure::AccessDenied));
     assert_eq!((ddl.scans(), never.counts().0), (3, 0));
-    let ask = MembersAsk {
+    let ask = ReplicasAsk {
         scope: Scope::Cluster,
         cluster: "main".into(),
         database: "d".into(),
@@ -176,9 +176,9 @@ async fn only_endpoints_without_connection_or_keeper_are_passed_over() {
         health_of: None,
         count_of: None,
     };
-    let answer = MemberCatalog::new(connection).members(&ask).await;
+    let answer = ReplicaCatalog::new(connection).replicas(&ask).await;
     let failures: Vec<_> = answer.failures.iter().map(|(_, failure)| *failure).collect();
-    assert!(answer.members.is_empty());
+    assert!(answer.replicas.is_empty());
     use ReadFailure::{AccessDenied, KeeperUnavailable};
     assert_eq!(failures[1..], [KeeperUnavailable, AccessDenied, NoAnswer(Silence::TimedOut)]);
     assert!(matches!(failures[0], NoAnswer(Silence::Closed | Silence::Cut)), "{failures:?}");

@@ -5,18 +5,18 @@ use crate::sql::parse::TableName;
 use crate::types::identity::ServerUuid;
 use std::fmt;
 
-/// What all members answered, each at its own endpoint.
+/// What all replicas answered, each at its own endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct ActivityAnswer {
     /// Every answer.
-    pub members: Vec<MemberActivity>,
+    pub replicas: Vec<ReplicaActivity>,
     /// Endpoints that gave nothing, with why.
     pub failures: Vec<(String, ReadFailure)>,
 }
 
-/// What one member answered, about all its tables and all users.
+/// What one replica answered, about all its tables and all users.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct MemberActivity {
+pub struct ReplicaActivity {
     /// Who answered.
     pub server_uuid: ServerUuid,
     /// Running statements of the kinds that can add rows.
@@ -37,7 +37,7 @@ pub struct MemberActivity {
     pub settings: Vec<(String, String)>,
 }
 
-impl MemberActivity {
+impl ReplicaActivity {
     /// A server on which nothing is being written.
     pub fn idle(server_uuid: ServerUuid) -> Self {
         Self {
@@ -87,7 +87,6 @@ pub struct QueuedInsert {
 /// A Distributed, Buffer or Alias table, a table made `AS remote(…)`, or a materialized view.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Forwarder {
-    /// Its name.
     pub name: TableName,
     /// Its engine clause or table function; for a view, its CREATE up to the column list.
     pub clause: String,

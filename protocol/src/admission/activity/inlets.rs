@@ -1,6 +1,6 @@
 //! Follows inserts through forwarding tables and materialized views.
 
-use super::{MemberActivity, RunningQuery, destination};
+use super::{ReplicaActivity, RunningQuery, destination};
 use crate::sql::parse::TableName;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,11 +16,11 @@ pub(crate) struct Inlets {
 }
 
 impl Inlets {
-    /// Of all members together: a Distributed table on one replica can feed a view that only another replica has.
-    pub(crate) fn of<'a>(end: TableName, members: impl IntoIterator<Item = &'a MemberActivity>) -> Self {
+    /// Of all replicas together: a Distributed table on one replica can feed a view that only another replica has.
+    pub(crate) fn of<'a>(end: TableName, replicas: impl IntoIterator<Item = &'a ReplicaActivity>) -> Self {
         let mut routes = BTreeSet::new();
         let mut hidden = BTreeSet::new();
-        for its in members {
+        for its in replicas {
             routes.extend(its.triggers.iter().cloned());
             routes.extend(
                 its.forwarders.iter().filter_map(|f| Some((f.name.clone(), destination::of_forwarder(f)?))),
@@ -146,7 +146,7 @@ mod tests {
     /// Rows go from `buffer` to `raw`, and through two views to `end`. That has one view with TO, and one without.
     fn inlets() -> Inlets {
         let server = ServerUuid::parse("00000000-0000-0000-0000-000000000001").expect("a UUID");
-        let mut its = MemberActivity::idle(server);
+        let mut its = ReplicaActivity::idle(server);
         for (from, view) in [("raw", "clean"), ("staged", "load"), ("end", "sum"), ("end", "inner")] {
             its.triggers.push((table(from), table(view)));
         }

@@ -12,13 +12,13 @@ mod profile;
 mod writers;
 
 pub(crate) use destination::{after_destination, altered, table_of_call};
-pub use facts::{ActivityAnswer, Forwarder, MemberActivity, QueuedInsert, RunningQuery};
+pub use facts::{ActivityAnswer, Forwarder, QueuedInsert, ReplicaActivity, RunningQuery};
 pub(crate) use feeders::feeders;
 pub(crate) use inlets::Inlets;
 pub use profile::{DDL_SETTINGS, ddl_forbidden};
 
 use crate::admission::preflight::hidden::hidden_definitions;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::unread::read_failures;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
@@ -29,16 +29,16 @@ pub fn judge(names: &Names, inventory: &Inventory, answer: &ActivityAnswer) -> V
     if let Some(unread) = read_failures(&answer.failures) {
         return vec![unread];
     }
-    // D-1 refuses endpoints that do not reach exactly the members, so no member goes unasked.
-    let its = |member: &Member| answer.members.iter().find(|its| its.server_uuid == member.server_uuid);
-    let members: Vec<(String, &MemberActivity)> = inventory
-        .members
+    // D-1 refuses endpoints that do not reach exactly the replicas, so no replica goes unasked.
+    let its = |replica: &Replica| answer.replicas.iter().find(|its| its.server_uuid == replica.server_uuid);
+    let replicas: Vec<(String, &ReplicaActivity)> = inventory
+        .replicas
         .iter()
-        .filter_map(|member| Some((inventory.name_of(member), its(member)?)))
+        .filter_map(|replica| Some((inventory.name_of(replica), its(replica)?)))
         .collect();
-    let mut findings = writers::findings(names, &members);
-    findings.extend(members.iter().filter_map(|(member, its)| ddl_forbidden(member, &its.settings)));
-    findings.extend(hidden_definitions(members.iter().flat_map(|(_, its)| &its.hidden)));
+    let mut findings = writers::findings(names, &replicas);
+    findings.extend(replicas.iter().filter_map(|(replica, its)| ddl_forbidden(replica, &its.settings)));
+    findings.extend(hidden_definitions(replicas.iter().flat_map(|(_, its)| &its.hidden)));
     findings.sort_by_key(|finding| Reverse(finding.severity));
     findings
 }

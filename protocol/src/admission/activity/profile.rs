@@ -9,15 +9,15 @@ use crate::types::rule::Rule;
 pub const DDL_SETTINGS: [(&str, &str); 3] =
     [("allow_ddl", "1"), ("allow_distributed_ddl", "1"), ("readonly", "0")];
 
-/// Names every one of a member's settings that forbids DDL.
-pub fn ddl_forbidden(member: &str, settings: &[(String, String)]) -> Option<Finding> {
+/// Names every one of a replica's settings that forbids DDL.
+pub fn ddl_forbidden(replica: &str, settings: &[(String, String)]) -> Option<Finding> {
     let wrong = DDL_SETTINGS.iter().filter_map(|(name, needed)| {
         let (_, value) = settings.iter().find(|(found, value)| found == name && value != needed)?;
         Some(format!("{name} = {value}"))
     });
     let wrong = wrong.collect::<Vec<_>>().join(", ");
     (!wrong.is_empty()).then(|| {
-        let message = format!("profile: {wrong} forbids the operator's DDL on {member}");
+        let message = format!("profile: {wrong} forbids the operator's DDL on {replica}");
         Rule::B4.blocks(ErrorCode::AccessDenied, message).remedied(remedies::DDL_PROFILE)
     })
 }

@@ -1,6 +1,6 @@
 //! N-2, N-3: follows every write in flight through forwarding tables and materialized views to the two names.
 
-use super::{Inlets, MemberActivity};
+use super::{Inlets, ReplicaActivity};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -19,17 +19,20 @@ const PAUSE_WRITERS: &str =
 /// Writers to the candidate are waited for, writers to the target are a warning. One finding for each name and replica.
 ///
 /// An insert that races an EXCHANGE can reach the target's materialized views twice or not at all, so then they are waited for too.
-pub(super) fn findings(names: &Names, members: &[(String, &MemberActivity)]) -> Vec<Finding> {
+pub(super) fn findings(names: &Names, replicas: &[(String, &ReplicaActivity)]) -> Vec<Finding> {
     let writing_to = |name: &String| -> Vec<String> {
         let table = TableName { database: names.database.clone(), table: name.clone() };
-        let inlets = Inlets::of(table.clone(), members.iter().map(|(_, its)| *its));
-        members.iter().filter_map(|(member, its)| summary(&writers(its, &table, &inlets), member)).collect()
+        let inlets = Inlets::of(table.clone(), replicas.iter().map(|(_, its)| *its));
+        replicas
+            .iter()
+            .filter_map(|(replica, its)| summary(&writers(its, &table, &inlets), replica))
+            .collect()
     };
     let waits = writing_to(&names.candidate).into_iter().map(|who| {
         let message = format!("candidate: still being written by {who}");
         Rule::N2.waits(ErrorCode::CandidateNotConverged, message).remedied(remedies::CANDIDATE_WRITER)
     });
-    let mut triggers = members.iter().flat_map(|(_, its)| &its.triggers);
+    let mut triggers = replicas.iter().flat_map(|(_, its)| &its.triggers);
     let view = triggers.find(|(table, _)| table.database == names.database && table.table == names.target);
     let view = view.filter(|_| !names.is_partial());
     let warnings = writing_to(&names.target).into_iter().map(|who| {
@@ -46,7 +49,7 @@ pub(super) fn findings(names: &Names, members: &[(String, &MemberActivity)]) -> 
 }
 
 /// Sorted, so that the same writers give the same message at each reconcile.
-fn writers(its: &MemberActivity, table: &TableName, inlets: &Inlets) -> BTreeSet<String> {
+fn writers(its: &ReplicaActivity, table: &TableName, inlets: &Inlets) -> BTreeSet<String> {
     let way = |inlet: &TableName| match inlet == table {
         true => String::new(),
         false => format!(" through {}.{}", inlet.database, inlet.table),
@@ -71,11 +74,11 @@ fn writers(its: &MemberActivity, table: &TableName, inlets: &Inlets) -> BTreeSet
     if writers.is_empty() { recent.into_iter().collect() } else { writers }
 }
 
-fn summary(writers: &BTreeSet<String>, member: &str) -> Option<String> {
+fn summary(writers: &BTreeSet<String>, replica: &str) -> Option<String> {
     let first = writers.first()?;
     Some(match writers.len() - 1 {
-        0 => format!("{first} on {member}"),
-        more => format!("{first} and {more} more on {member}"),
+        0 => format!("{first} on {replica}"),
+        more => format!("{first} and {more} more on {replica}"),
     })
 }
 
@@ -97,7 +100,7 @@ mod tests {
             (name("other", "t"), Severity::Warn),
         ] {
             let server = ServerUuid::parse("00000000-0000-0000-0000-000000000001").expect("a UUID");
-            let mut its = MemberActivity::idle(server);
+            let mut its = ReplicaActivity::idle(server);
             its.queued.push(QueuedInsert { table: name("db", "t"), id: "q".into() });
             its.triggers.push((source.clone(), name("db", "view")));
             let found = findings(&names, &[("h1".into(), &its)]);

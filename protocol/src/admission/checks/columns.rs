@@ -3,7 +3,6 @@
 /// One row of `system.columns`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Column {
-    /// Its name.
     pub name: String,
     /// Its type, as the server prints it.
     pub data_type: String,

@@ -4,9 +4,10 @@ use super::{CheckTerms, Column, Test};
 use crate::admission::Admitted;
 use crate::observation::failure::ReadFailure;
 use crate::observation::generation::GenerationIdentity;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::unread::read_failures;
 use crate::record::Record;
+use crate::sql::engine::EngineName;
 use crate::sql::parse::{Token, tokenize};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
@@ -15,7 +16,7 @@ use crate::types::identity::{Names, ServerUuid};
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
-/// What to read of every member, each at its own endpoint.
+/// What to read of every replica, each at its own endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ContentAsk {
     /// Database of both tables.
@@ -79,10 +80,9 @@ impl ContentAsk {
     }
 }
 
-/// One table on one member.
+/// One table on one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct TableContent {
-    /// Its UUID.
     pub uuid: String,
     /// Name of its engine.
     pub engine: String,
@@ -95,13 +95,13 @@ pub struct TableContent {
 impl TableContent {
     /// Whether a merge can combine rows.
     pub(crate) fn merges_rows(&self) -> bool {
-        !matches!(self.engine.as_str(), "MergeTree" | "ReplicatedMergeTree")
+        self.engine.merges_rows()
     }
 }
 
-/// What one member answered.
+/// What one replica answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub struct MemberContent {
+pub struct ReplicaContent {
     /// The table that is checked.
     pub table: TableContent,
     /// Its Keeper ensemble and path; empty if it is not replicated.
@@ -119,18 +119,18 @@ pub struct MemberContent {
     pub kept_rows: u64,
 }
 
-impl MemberContent {
+impl ReplicaContent {
     /// The row count shows a dropped part, but only where merges cannot change it.
     pub(crate) fn content_version(&self) -> (&str, u64) {
         (&self.version, if self.table.merges_rows() { 0 } else { self.table.rows })
     }
 }
 
-/// What all members answered.
+/// What all replicas answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct ContentAnswer {
     /// Every answer.
-    pub members: Vec<(ServerUuid, MemberContent)>,
+    pub replicas: Vec<(ServerUuid, ReplicaContent)>,
     /// Endpoints that gave none, with why.
     pub failures: Vec<(String, ReadFailure)>,
 }
@@ -170,11 +170,11 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// The members that share the table's rows.
+/// The replicas that share the table's rows.
 pub(super) struct Group<'a> {
-    /// Speaks for the group: all of its members have the same content version.
-    pub(super) first: (&'a Member, &'a MemberContent),
-    pub(super) others: Vec<&'a Member>,
+    /// Speaks for the group: all of its replicas have the same content version.
+    pub(super) first: (&'a Replica, &'a ReplicaContent),
+    pub(super) others: Vec<&'a Replica>,
     /// Each of the others has its own plain copy of the target, and a rebuild unites those with the first one's (Y-21).
     pub(super) unites_copies: bool,
     /// The target's rows without FINAL, on all those copies together.
@@ -182,13 +182,13 @@ pub(super) struct Group<'a> {
 }
 
 impl<'a> Group<'a> {
-    pub(super) fn members(&self) -> impl Iterator<Item = &'a Member> {
+    pub(super) fn replicas(&self) -> impl Iterator<Item = &'a Replica> {
         [self.first.0].into_iter().chain(self.others.iter().copied())
     }
 
-    /// The members whose targets have different rows.
-    pub(super) fn copies(&self) -> impl Iterator<Item = &'a Member> {
-        self.members().take(if self.unites_copies { usize::MAX } else { 1 })
+    /// The replicas whose targets have different rows.
+    pub(super) fn copies(&self) -> impl Iterator<Item = &'a Replica> {
+        self.replicas().take(if self.unites_copies { usize::MAX } else { 1 })
     }
 }
 
@@ -199,8 +199,8 @@ pub(super) struct Content<'a> {
     pub(super) own: Digest,
     pub(super) inventory: &'a Inventory,
     pub(super) groups: Vec<Group<'a>>,
-    /// Every member has the same definitions (B-7), so the first one's count for all.
-    pub(super) first: &'a MemberContent,
+    /// Every replica has the same definitions (B-7), so the first one's count for all.
+    pub(super) first: &'a ReplicaContent,
     /// Y-5: a rebuild is adding rows, so two counts need not agree.
     pub(super) grows: bool,
 }
@@ -211,11 +211,11 @@ impl<'a> Content<'a> {
         terms: &CheckTerms,
         answer: &'a ContentAnswer,
     ) -> Result<Self, Finding> {
-        // V-4: the other members of the cluster do not have a placed table.
+        // V-4: the other replicas of the cluster do not have a placed table.
         let answered =
-            |member: &Member| answer.members.iter().any(|(server, _)| *server == member.server_uuid);
+            |replica: &Replica| answer.replicas.iter().any(|(server, _)| *server == replica.server_uuid);
         let mut failures = answer.failures.clone();
-        if subject.inventory.members.iter().all(answered) {
+        if subject.inventory.replicas.iter().all(answered) {
             failures.retain(|(_, failure)| *failure != ReadFailure::NoTable);
         }
         if failures.iter().any(|(_, failure)| *failure == ReadFailure::NoTable) {
@@ -240,27 +240,27 @@ impl<'a> Content<'a> {
         };
         let mut own = binding.clone();
         let mut groups: Vec<Group<'a>> = Vec::new();
-        for member in &subject.inventory.members {
-            let found = answer.members.iter().find(|(server, _)| *server == member.server_uuid);
-            let (_, content) = found.ok_or_else(|| unread(&subject.inventory.name_of(member)))?;
+        for replica in &subject.inventory.replicas {
+            let found = answer.replicas.iter().find(|(server, _)| *server == replica.server_uuid);
+            let (_, content) = found.ok_or_else(|| unread(&subject.inventory.name_of(replica)))?;
             (binding, own) =
                 (bind(binding, content, grows).text(&content.other_tables), bind(own, content, grows));
             let target_rows = content.target.as_ref().map_or(0, |target| target.rows);
-            let is_plain = content.target.as_ref().is_some_and(|it| !it.engine.starts_with("Replicated"));
+            let is_plain = content.target.as_ref().is_some_and(|it| !it.engine.is_replicated());
             let shares = |group: &&mut Group<'_>| group.first.1.keeper_path == content.keeper_path;
             match groups.iter_mut().find(shares).filter(|_| !content.keeper_path.is_empty()) {
                 Some(group) if !grows && group.first.1.content_version() != content.content_version() => {
                     let (one, other) =
-                        (subject.inventory.name_of(group.first.0), subject.inventory.name_of(member));
+                        (subject.inventory.name_of(group.first.0), subject.inventory.name_of(replica));
                     let message = format!("candidate: {one} and {other} do not have the same parts yet");
                     return Err(Rule::R2.waits(ErrorCode::CandidateNotConverged, message));
                 }
                 Some(group) => {
-                    group.others.push(member);
+                    group.others.push(replica);
                     group.target_rows += if group.unites_copies { target_rows } else { 0 };
                 }
                 None => groups.push(Group {
-                    first: (member, content),
+                    first: (replica, content),
                     others: Vec::new(),
                     unites_copies: grows && is_plain,
                     target_rows,
@@ -279,13 +279,13 @@ impl<'a> Content<'a> {
     }
 
     /// The sum over the groups.
-    pub(super) fn total(&self, rows: impl Fn(&MemberContent) -> u64) -> u64 {
+    pub(super) fn total(&self, rows: impl Fn(&ReplicaContent) -> u64) -> u64 {
         self.groups.iter().map(|group| rows(group.first.1)).fold(0, u64::saturating_add)
     }
 }
 
 /// The target's rows are left out: a writer to the live table must not void a result (N-3).
-fn bind(binding: Canonical, content: &MemberContent, grows: bool) -> Canonical {
+fn bind(binding: Canonical, content: &ReplicaContent, grows: bool) -> Canonical {
     let (version, rows) = if grows { ("", 0) } else { content.content_version() };
     binding
         .text(&content.table.uuid)

@@ -167,7 +167,7 @@ fn found(
 
 fn change(content: &Content<'_>) -> Change {
     let first = content.first;
-    let rows = content.total(|member| member.table.rows.saturating_add(member.kept_rows));
+    let rows = content.total(|replica| replica.table.rows.saturating_add(replica.kept_rows));
     let previous = content.groups.iter().map(|group| group.target_rows).fold(0, u64::saturating_add);
     let old = first.target.as_ref().map(|target| (previous, target.columns.as_slice()));
     Change::of((rows, &first.table.columns), old)

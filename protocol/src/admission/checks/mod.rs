@@ -11,7 +11,7 @@ mod queries;
 mod unmeasured;
 
 pub use columns::{Change, Column};
-pub use content::{ContentAnswer, ContentAsk, MemberContent, Subject, TableContent};
+pub use content::{ContentAnswer, ContentAsk, ReplicaContent, Subject, TableContent};
 pub use judge::{Audit, audit, recheck};
 pub(crate) use judge::{approval, unapproved};
 pub use orphans::{Keys, Orphans};
@@ -72,12 +72,10 @@ impl Check {
 /// when a person must approve, from the least to the most strict.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ApprovalNeed {
-    /// Never.
     #[default]
     Never,
     /// When a check warns.
     OnWarning,
-    /// Always.
     Always,
 }
 

@@ -4,7 +4,7 @@ use super::columns::{Column, different, incompatible, named};
 use super::content::{Content, ContentAsk, Group, TableContent};
 use super::{Check, Test};
 use crate::observation::failure::ReadFailure;
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::record::CheckKind;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 /// A table as a check reads it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Source {
-    /// Which.
     pub table: TableName,
     /// Its engine merges rows, so it is read with FINAL.
     pub merged: bool,
@@ -34,7 +33,6 @@ pub struct Rest {
 }
 
 impl Source {
-    /// One table.
     pub fn new(table: TableName, merged: bool) -> Self {
         Self { table, merged, rest: None }
     }
@@ -72,8 +70,8 @@ pub enum Scan {
 pub struct Query {
     /// Where it runs.
     pub server: ServerUuid,
-    /// That member, for people.
-    pub member: String,
+    /// That replica, for people.
+    pub replica: String,
     /// What it computes.
     pub scan: Scan,
 }
@@ -98,7 +96,7 @@ pub type Measurement = Result<Vec<Reading>, Unmeasured>;
 /// Why a job has no answers.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Unmeasured {
-    /// A query failed on this member.
+    /// A query failed on this replica.
     Query(String, ReadFailure),
     /// there is no user to run it as.
     User(Finding),
@@ -152,9 +150,9 @@ impl Planned<'_> {
         let (first, groups) = (self.content.first, &self.content.groups);
         let table = self.source(&self.ask.table, &first.table);
         let future = table.clone().over(&self.ask.target, &self.ask.partitions);
-        let on = |member: &Member, scan: &Scan| Query {
-            server: member.server_uuid.clone(),
-            member: self.content.inventory.name_of(member),
+        let on = |replica: &Replica, scan: &Scan| Query {
+            server: replica.server_uuid.clone(),
+            replica: self.content.inventory.name_of(replica),
             scan: scan.clone(),
         };
         let on_each_group =
@@ -168,13 +166,13 @@ impl Planned<'_> {
             (Test::NotNull(columns), _) => on_each_group(Scan::Nulls(future, columns.clone())),
             (Test::MaxShrinkPercent(_), Some(target)) => {
                 let live = Scan::Rows(self.source(&self.ask.target, target));
-                let copies = groups.iter().flat_map(Group::copies).map(|member| on(member, &live));
+                let copies = groups.iter().flat_map(Group::copies).map(|replica| on(replica, &live));
                 on_each_group(Scan::Rows(future)).into_iter().chain(copies).collect()
             }
             (Test::ReplicasAgree, _) => {
                 let stored = first.table.columns.iter().filter(|column| column.is_stored());
                 let scan = Scan::Checksum(table, stored.cloned().collect());
-                self.replicated().flat_map(Group::members).map(|member| on(member, &scan)).collect()
+                self.replicated().flat_map(Group::replicas).map(|replica| on(replica, &scan)).collect()
             }
             (Test::Sql(text), _) => {
                 let sql = Scan::Sql(text.clone(), table.table.clone(), self.ask.target.clone());
@@ -220,7 +218,7 @@ impl Planned<'_> {
     /// The rows that a scan read and the rows that the table has, if they differ. A row policy or a wrong cluster definition
     /// would hide rows from it.
     pub(super) fn missed_rows(&self, readings: &[Reading]) -> Option<(u64, u64)> {
-        let stored = self.content.total(|member| member.table.rows);
+        let stored = self.content.total(|replica| replica.table.rows);
         let read = |readings: &[Reading]| sum(readings, |(rows, _)| rows);
         let (read, missed) = match self.check.test {
             Test::Unique(_) | Test::NotNull(_) if !self.content.first.table.merges_rows() => {

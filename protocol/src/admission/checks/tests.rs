@@ -4,9 +4,9 @@ use super::*;
 use crate::admission::Admitted;
 use crate::observation::failure::{ReadFailure, Silence};
 use crate::observation::generation::GenerationIdentity;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::record::CheckOutcome::{Failed, NotRun, Passed, Running};
-use crate::record::MemberTables;
+use crate::record::ReplicaTables;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -19,16 +19,16 @@ pub(crate) fn server(number: u32) -> ServerUuid {
     ServerUuid::parse(&format!("00000000-0000-0000-0000-{number:012}")).unwrap()
 }
 
-/// One member for each of these shard numbers.
+/// One replica for each of these shard numbers.
 pub(crate) fn inventory(shards: &[u32]) -> Inventory {
-    let member = |(n, shard): (u32, &u32)| Member {
+    let replica = |(n, shard): (u32, &u32)| Replica {
         shard: *shard,
-        replica: n,
+        number: n,
         host: format!("h{n}"),
         port: 9000,
         server_uuid: server(n),
     };
-    Inventory { cluster: "c".into(), members: (1..).zip(shards).map(member).collect() }
+    Inventory { cluster: "c".into(), replicas: (1..).zip(shards).map(replica).collect() }
 }
 
 pub(crate) fn names(target: &str) -> Names {
@@ -44,22 +44,22 @@ pub(crate) fn server_failure(code: u32) -> Unmeasured {
 }
 
 /// Two replicas with 10 new rows and 20 old ones, after this change to both.
-pub(crate) fn answer(change: impl Fn(&mut MemberContent)) -> ContentAnswer {
+pub(crate) fn answer(change: impl Fn(&mut ReplicaContent)) -> ContentAnswer {
     let table = |uuid: &str, rows| TableContent {
         uuid: uuid.into(),
         engine: "ReplicatedMergeTree".into(),
         rows,
         columns: vec![Column::new("id".into(), "UInt64".into(), String::new())],
     };
-    let mut content = MemberContent {
+    let mut content = ReplicaContent {
         table: table("new", 10),
         target: Some(table("old", 20)),
         keeper_path: "/a".into(),
         rows_in_parts: 10,
-        ..MemberContent::default()
+        ..ReplicaContent::default()
     };
     change(&mut content);
-    ContentAnswer { members: vec![(server(1), content.clone()), (server(2), content)], failures: Vec::new() }
+    ContentAnswer { replicas: vec![(server(1), content.clone()), (server(2), content)], failures: Vec::new() }
 }
 
 pub(crate) fn judged(terms: &CheckTerms, answer: &ContentAnswer) -> Audit {
@@ -74,7 +74,7 @@ fn judged_on(shards: &[u32], terms: &CheckTerms, answer: &ContentAnswer) -> Resu
         zookeeper_name: "default".into(),
         zookeeper_path: "/a".into(),
     };
-    let tables = vec![MemberTables { predecessor: None, desired }; shards.len()];
+    let tables = vec![ReplicaTables { predecessor: None, desired }; shards.len()];
     let bound = Admitted::of(inventory(shards), tables, 10).unwrap();
     audit(&Subject::admitted(Digest::of_bytes(b"operation"), &names("t"), &bound), terms, answer)
 }
@@ -133,7 +133,7 @@ fn a_first_publication_shows_its_rows_and_no_previous_ones() {
 #[test]
 fn only_the_members_that_were_bound_must_have_the_candidate() {
     let mut answer = answer(|_| {});
-    answer.members.pop();
+    answer.replicas.pop();
     answer.failures.push(("h2".into(), ReadFailure::NoTable));
     let code = |shards: &[u32]| judged_on(shards, &terms(not_null()), &answer).err().map(|it| it.code);
     assert_eq!(code(&[1]), None);

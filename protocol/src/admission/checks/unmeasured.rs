@@ -33,9 +33,9 @@ fn reads_other_shards(scan: Option<&Scan>) -> bool {
 
 /// The reason, and whether it may pass by itself.
 pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, String) {
-    let (member, failure) = match why {
+    let (replica, failure) = match why {
         Unmeasured::User(finding) => return (finding.severity, finding.message.clone()),
-        Unmeasured::Query(member, failure) => (member, *failure),
+        Unmeasured::Query(replica, failure) => (replica, *failure),
     };
     let sql = matches!(scan, Some(Scan::Sql(..)));
     let reason = match failure {
@@ -43,14 +43,14 @@ pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, Strin
             OVER_TIME.to_owned()
         }
         ReadFailure::NoAnswer(Silence::Server(MEMORY_LIMIT_EXCEEDED)) => OVER_MEMORY.to_owned(),
-        ReadFailure::Credentials | ReadFailure::AccessDenied | ReadFailure::BetweenMembers
+        ReadFailure::Credentials | ReadFailure::AccessDenied | ReadFailure::BetweenReplicas
             if reads_other_shards(scan) =>
         {
             BETWEEN_SHARDS.to_owned()
         }
         ReadFailure::NoAnswer(Silence::Server(code)) if lacks_connection(why, scan) => {
             let why = "this server cannot reach another one that the query reads";
-            return (Severity::Wait, format!("{why}: {} on {member}", server_error(code)));
+            return (Severity::Wait, format!("{why}: {} on {replica}", server_error(code)));
         }
         ReadFailure::Lacks(SYNTAX_ERROR) if sql => {
             format!("sql is not one valid SELECT statement: {}", server_error(SYNTAX_ERROR))
@@ -68,12 +68,12 @@ pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, Strin
         ReadFailure::NoAnswer(Silence::Server(code)) => {
             let is_busy = matches!(code, TOO_MANY_SIMULTANEOUS_QUERIES | ABORTED | QUERY_WAS_CANCELLED);
             let severity = if is_busy { Severity::Wait } else { Severity::Block };
-            return (severity, format!("{} on {member}", server_error(code)));
+            return (severity, format!("{} on {replica}", server_error(code)));
         }
         _ => {
-            let finding = read_failure(member, failure);
+            let finding = read_failure(replica, failure);
             return (finding.severity, finding.message);
         }
     };
-    (Severity::Block, format!("{reason}, on {member}"))
+    (Severity::Block, format!("{reason}, on {replica}"))
 }

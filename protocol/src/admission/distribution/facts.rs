@@ -1,4 +1,4 @@
-//! What is read to prove P-5. Every member is asked at its own endpoint.
+//! What is read to prove P-5. Every replica is asked at its own endpoint.
 
 use crate::observation::failure::ReadFailure;
 use crate::sql::parse::TableName;
@@ -16,11 +16,10 @@ pub struct LayoutAsk {
     pub database: String,
     /// The table that `distributeBy` names.
     pub distributed: String,
-    /// The candidate.
     pub candidate: String,
 }
 
-/// One member's answer to a [`LayoutAsk`].
+/// One replica's answer to a [`LayoutAsk`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Layout {
     /// UUID and CREATE statement of those of the two tables that exist, by name.
@@ -33,11 +32,11 @@ pub struct Layout {
     pub versions: BTreeMap<String, i64>,
 }
 
-/// The answers of all members.
+/// The answers of all replicas.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct LayoutAnswer {
     /// By server.
-    pub members: BTreeMap<ServerUuid, Layout>,
+    pub replicas: BTreeMap<ServerUuid, Layout>,
     /// The endpoints that gave none.
     pub failures: Vec<(String, ReadFailure)>,
 }
@@ -49,7 +48,6 @@ pub struct Scan {
     pub server: ServerUuid,
     /// The candidate.
     pub table: TableName,
-    /// The sharding key.
     pub key: ShardingKey,
     /// The sum of the weights. It is not 0.
     pub total_weight: u64,

@@ -10,7 +10,7 @@ pub use facts::{Layout, LayoutAnswer, LayoutAsk, Scan, ScanAnswer, Scanned};
 use crate::admission::Terms;
 use crate::admission::preflight::columns::{Column, columns_of};
 use crate::observation::failure::{ReadFailure, Silence};
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::unread::{read_failure, read_failures};
 use crate::sql::distributed::Distributed;
 use crate::sql::parentheses::without_redundant;
@@ -53,7 +53,7 @@ pub struct Distribution {
 }
 
 impl Distribution {
-    /// Judges the Distributed table and the candidate's columns on every member.
+    /// Judges the Distributed table and the candidate's columns on every replica.
     pub fn of(
         names: &Names,
         ask: &LayoutAsk,
@@ -64,20 +64,20 @@ impl Distribution {
             let denied = answer.failures.iter().any(|(_, failure)| *failure == ReadFailure::AccessDenied);
             return Err(if denied { unread.remedied(GRANT) } else { unread });
         }
-        let mut members = Vec::new();
-        for member in &inventory.members {
-            let name = inventory.name_of(member);
-            let layout = answer.members.get(&member.server_uuid);
+        let mut replicas = Vec::new();
+        for replica in &inventory.replicas {
+            let name = inventory.name_of(replica);
+            let layout = answer.replicas.get(&replica.server_uuid);
             let layout = layout.ok_or_else(|| read_failure(&name, ReadFailure::Unavailable))?;
             let key = key_on(names, &ask.distributed, layout, &name)?;
-            members.push(Seen { member, name, layout, key });
+            replicas.push(Seen { replica, name, layout, key });
         }
-        agree(&ask.distributed, &members)?;
+        agree(&ask.distributed, &replicas)?;
 
         let mut version = Canonical::new("distribution/v1");
         let mut scans = Vec::new();
         // The replicas of a shard have converged (B-8), so the first stands for all.
-        for shard in members.chunk_by(|a, b| a.member.shard == b.member.shard) {
+        for shard in replicas.chunk_by(|a, b| a.replica.shard == b.replica.shard) {
             let Seen { name, layout, .. } = &shard[0];
             let scan = shard[0].scan(names)?;
             let contents = (layout.tables.get(&names.candidate), &layout.versions);
@@ -100,27 +100,27 @@ impl Distribution {
 
     /// One finding for each shard that was not proved right, worst first.
     pub fn judge(&self, answer: &ScanAnswer) -> Vec<Finding> {
-        let of = |(member, scan): &(String, Scan)| match answer
+        let of = |(replica, scan): &(String, Scan)| match answer
             .get(&scan.server)
             .unwrap_or(&Err(ReadFailure::Unavailable))
         {
-            Ok(scanned) => self.misplaced(member, scanned),
-            Err(failure) => Some(unscanned(member, *failure)),
+            Ok(scanned) => self.misplaced(replica, scanned),
+            Err(failure) => Some(unscanned(replica, *failure)),
         };
         let mut findings: Vec<Finding> = self.scans.iter().filter_map(of).collect();
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
         findings
     }
 
-    fn misplaced(&self, member: &str, scanned: &Scanned) -> Option<Finding> {
+    fn misplaced(&self, replica: &str, scanned: &Scanned) -> Option<Finding> {
         let Scanned { key_type, rows, misplaced } = scanned;
         if !KEY_TYPES.contains(&key_type.as_str()) {
             let what = format!("has a sharding key of type {key_type}, not an integer of up to 64 bits,");
-            return Some(unusable(&self.distributed, &what, member));
+            return Some(unusable(&self.distributed, &what, replica));
         }
         (*misplaced > 0).then(|| {
             let message = format!(
-                "distributeBy: {misplaced} of {rows} rows of the candidate on {member} belong to another shard, by the sharding key of {}",
+                "distributeBy: {misplaced} of {rows} rows of the candidate on {replica} belong to another shard, by the sharding key of {}",
                 self.distributed
             );
             Rule::P5.blocks(ErrorCode::CandidateInvalid, message).remedied(FIX_ROWS)
@@ -129,7 +129,7 @@ impl Distribution {
 }
 
 struct Seen<'a> {
-    member: &'a Member,
+    replica: &'a Replica,
     name: String,
     layout: &'a Layout,
     key: ShardingKey,
@@ -138,7 +138,7 @@ struct Seen<'a> {
 impl Seen<'_> {
     /// Each shard has as many remainders as its weight, in the order of the shards.
     fn scan(&self, names: &Names) -> Result<Scan, Finding> {
-        let (weights, shard) = (&self.layout.weights, self.member.shard);
+        let (weights, shard) = (&self.layout.weights, self.replica.shard);
         let up_to = |last: u32| weights.range(..=last).map(|(_, weight)| u64::from(*weight)).sum::<u64>();
         let (end, total_weight) = (up_to(shard), up_to(u32::MAX));
         let Some(own) = weights.get(&shard).filter(|_| total_weight > 0) else {
@@ -146,7 +146,7 @@ impl Seen<'_> {
             return Err(Rule::P5.blocks(ErrorCode::TargetInvalid, message).remedied(SAME_VIEW));
         };
         Ok(Scan {
-            server: self.member.server_uuid.clone(),
+            server: self.replica.server_uuid.clone(),
             table: TableName { database: names.database.clone(), table: names.candidate.clone() },
             key: self.key.clone(),
             total_weight,
@@ -155,9 +155,9 @@ impl Seen<'_> {
     }
 }
 
-/// A reader may use the Distributed table of any member, so all of them must select the same shard.
-fn agree(distributed: &str, members: &[Seen<'_>]) -> Result<(), Finding> {
-    let Some((first, others)) = members.split_first() else { return Ok(()) };
+/// A reader may use the Distributed table of any replica, so all of them must select the same shard.
+fn agree(distributed: &str, replicas: &[Seen<'_>]) -> Result<(), Finding> {
+    let Some((first, others)) = replicas.split_first() else { return Ok(()) };
     if let Some(other) = others.iter().find(|other| other.key != first.key) {
         let what = format!("has one sharding key on {} and another", first.name);
         return Err(unusable(distributed, &what, &other.name));
@@ -170,9 +170,9 @@ fn agree(distributed: &str, members: &[Seen<'_>]) -> Result<(), Finding> {
     Ok(())
 }
 
-/// The sharding key, if this member's table is a Distributed table over the target and the candidate has the key's columns.
-fn key_on(names: &Names, distributed: &str, layout: &Layout, member: &str) -> Result<ShardingKey, Finding> {
-    let refuse = |what: &str| unusable(distributed, what, member);
+/// The sharding key, if this replica's table is a Distributed table over the target and the candidate has the key's columns.
+fn key_on(names: &Names, distributed: &str, layout: &Layout, replica: &str) -> Result<ShardingKey, Finding> {
+    let refuse = |what: &str| unusable(distributed, what, replica);
     let (_, create) = layout.tables.get(distributed).ok_or_else(|| refuse("is missing"))?;
     let target = TableName { database: names.database.clone(), table: names.target.clone() };
     let key = Distributed::key_over(create, &target, &names.cluster, &layout.macros)
@@ -194,7 +194,7 @@ fn key_on(names: &Names, distributed: &str, layout: &Layout, member: &str) -> Re
             .ok_or_else(|| refuse(&format!("has a sharding key whose {name} is not a stored column")))?;
         if stored(&candidate) != Some(wanted) {
             let message = format!(
-                "distributeBy: the candidate on {member} does not store column {name} with the type that it has in {distributed}"
+                "distributeBy: the candidate on {replica} does not store column {name} with the type that it has in {distributed}"
             );
             return Err(Rule::P5.blocks(ErrorCode::CandidateInvalid, message).remedied(FIX_COLUMN));
         }
@@ -202,16 +202,16 @@ fn key_on(names: &Names, distributed: &str, layout: &Layout, member: &str) -> Re
     Ok(key)
 }
 
-fn unusable(distributed: &str, what: &str, member: &str) -> Finding {
-    let message = format!("distributeBy.table: {distributed} {what} on {member}");
+fn unusable(distributed: &str, what: &str, replica: &str) -> Finding {
+    let message = format!("distributeBy.table: {distributed} {what} on {replica}");
     Rule::P5.blocks(ErrorCode::TargetInvalid, message).remedied(FIX_TABLE)
 }
 
-fn unscanned(member: &str, failure: ReadFailure) -> Finding {
+fn unscanned(replica: &str, failure: ReadFailure) -> Finding {
     let waits = |what: &str| {
         Rule::P5.waits(
             ErrorCode::CandidateInvalid,
-            format!("distributeBy: the scan of the candidate on {member} {what}"),
+            format!("distributeBy: the scan of the candidate on {replica} {what}"),
         )
     };
     match failure {
@@ -219,7 +219,7 @@ fn unscanned(member: &str, failure: ReadFailure) -> Finding {
             waits("did not end in time").remedied(TOO_SLOW)
         }
         ReadFailure::NoTable => waits("found no such table"),
-        other => read_failure(member, other),
+        other => read_failure(replica, other),
     }
 }
 
@@ -259,7 +259,7 @@ mod tests {
                 layout.tables.insert(name.into(), (format!("uuid of {name}"), create));
             }
             layout.weights.insert(1, weight);
-            let answer = LayoutAnswer { members: [(server(1), layout)].into(), ..LayoutAnswer::default() };
+            let answer = LayoutAnswer { replicas: [(server(1), layout)].into(), ..LayoutAnswer::default() };
             assert_eq!(of(&answer).err().map(|finding| finding.code), refusal);
         }
     }

@@ -5,9 +5,9 @@ pub(crate) mod ttl;
 
 use super::{Admitted, Terms, read_failures};
 use crate::authority::read::AuthorityRead;
-use crate::observation::inventory::{Inventory, Member};
-use crate::observation::partitions::{Replica, unsettled};
-use crate::record::{Group, Mark, MemberTables, Partial, PartialStep, Retained};
+use crate::observation::inventory::{Inventory, Replica};
+use crate::observation::partitions::{Answering, unsettled};
+use crate::record::{Group, Mark, Partial, PartialStep, ReplicaTables, Retained};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
@@ -15,13 +15,13 @@ use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
 pub use crate::observation::partitions::{
-    MemberPartitions, PartedTable, PartitionAnswer, PartitionAsk, Parts, TableLog,
+    PartedTable, PartitionAnswer, PartitionAsk, Parts, ReplicaPartitions, TableLog,
 };
 
 /// Partitions in one publication.
 pub const PARTITIONS_MAX: usize = 256;
 /// Characters of a partition id.
-pub const PARTITION_ID_MAX: usize = 64;
+pub(crate) const PARTITION_ID_MAX: usize = 64;
 /// C-9: partitions times replica groups. The record has a mark for each.
 const MARKS_MAX: usize = 1_024;
 /// Ids that a message lists.
@@ -105,7 +105,7 @@ pub fn shown<T: AsRef<str>>(ids: &[T]) -> String {
 }
 
 /// T-1: a table that is a target itself would be dropped as a source. `read` is of the record under the candidate's name.
-pub fn is_a_target(names: &Names, read: &AuthorityRead) -> Option<Finding> {
+pub(crate) fn is_a_target(names: &Names, read: &AuthorityRead) -> Option<Finding> {
     if read.rows.iter().any(|(_, row)| row.is_some()) {
         let message = format!(
             "candidate: {} is the target of other publications, so it cannot be a candidate; choose another suffix",
@@ -123,7 +123,7 @@ pub struct Subject<'a> {
     pub(crate) rows: RowExpectation,
     pub(crate) terms: &'a Terms,
     pub(crate) inventory: &'a Inventory,
-    pub(crate) by_member: &'a [MemberTables],
+    pub(crate) by_replica: &'a [ReplicaTables],
     pub(crate) replicated_database: bool,
     /// S-4: the operation gets a twin even without `retain`.
     pub(crate) in_set: bool,
@@ -137,16 +137,16 @@ impl<'a> Subject<'a> {
         admitted: &'a Admitted,
         replicated_database: bool,
     ) -> Self {
-        let (inventory, by_member) = (&admitted.inventory, admitted.by_member.as_slice());
-        Self { names, rows, terms, inventory, by_member, replicated_database, in_set: false }
+        let (inventory, by_replica) = (&admitted.inventory, admitted.by_replica.as_slice());
+        Self { names, rows, terms, inventory, by_replica, replicated_database, in_set: false }
     }
 
     /// T-2: what the record will hold.
     pub fn judge(&self, answer: &PartitionAnswer) -> Result<Partial, Vec<Finding>> {
-        let groups = self.inventory.groups(self.by_member.iter().map(|tables| &tables.desired));
+        let groups = self.inventory.groups(self.by_replica.iter().map(|tables| &tables.desired));
         self.topology(&groups).map_or(Ok(()), |finding| Err(vec![finding]))?;
         let groups = answer.by_group(self.inventory, &groups).map_err(|finding| vec![finding])?;
-        let replicas: Vec<Replica<'_>> = groups.iter().flatten().copied().collect();
+        let replicas: Vec<Answering<'_>> = groups.iter().flatten().copied().collect();
         // The ids of tables with different partition keys say nothing.
         self.structure(&replicas).map_or(Ok(()), |finding| Err(vec![finding]))?;
         let mut findings = self.lists(&replicas);
@@ -160,8 +160,8 @@ impl<'a> Subject<'a> {
             return Err(findings);
         }
         let partitions = self.terms.partitions.list.clone();
-        let group = |(member, its): &Replica<'_>| Group {
-            shard: member.shard,
+        let group = |(server, its): &Answering<'_>| Group {
+            shard: server.shard,
             source: its.source.version(),
             log_index: 0,
             marks: vec![Mark::default(); partitions.len()],
@@ -185,10 +185,10 @@ impl<'a> Subject<'a> {
         self.terms.retention.seconds.or(self.in_set.then_some(0))
     }
 
-    fn topology(&self, groups: &[Vec<&Member>]) -> Option<Finding> {
+    fn topology(&self, groups: &[Vec<&Replica>]) -> Option<Finding> {
         let target = &self.names.target;
         let marks = groups.len() * self.terms.partitions.list.len();
-        let (code, message) = if self.by_member.iter().any(|tables| tables.predecessor.is_none()) {
+        let (code, message) = if self.by_replica.iter().any(|tables| tables.predecessor.is_none()) {
             (
                 ErrorCode::TargetInvalid,
                 format!("target: {target} does not exist; create it, or publish it whole first"),
@@ -212,8 +212,8 @@ impl<'a> Subject<'a> {
         Some(Rule::T2.blocks(code, message))
     }
 
-    fn structure(&self, replicas: &[Replica<'_>]) -> Option<Finding> {
-        let same_schema = self.by_member.iter().all(|tables| {
+    fn structure(&self, replicas: &[Answering<'_>]) -> Option<Finding> {
+        let same_schema = self.by_replica.iter().all(|tables| {
             tables
                 .predecessor
                 .as_ref()
@@ -237,7 +237,7 @@ impl<'a> Subject<'a> {
     }
 
     /// The candidate has rows in the listed partitions, and in no other.
-    fn lists(&self, replicas: &[Replica<'_>]) -> Vec<Finding> {
+    fn lists(&self, replicas: &[Answering<'_>]) -> Vec<Finding> {
         let Names { target, candidate, .. } = self.names;
         let list = &self.terms.partitions.list;
         let loaded: BTreeSet<&String> =
@@ -278,28 +278,28 @@ impl<'a> Subject<'a> {
     }
 
     /// What would make a replica refuse the statement.
-    fn unfit(&self, (member, its): Replica<'_>) -> Option<Finding> {
-        let (target, member, limit) =
-            (&self.names.target, self.inventory.name_of(member), its.drop_bytes_max);
+    fn unfit(&self, (replica, its): Answering<'_>) -> Option<Finding> {
+        let (target, replica, limit) =
+            (&self.names.target, self.inventory.name_of(replica), its.drop_bytes_max);
         // Partitions that are retained are not dropped. Their limit is applied when they expire.
         let drops = limit > 0 && self.terms.retention.seconds.is_none();
         if let Some((id, parts)) =
             its.target.partitions.iter().find(|(_, parts)| drops && parts.bytes > limit)
         {
             let message = format!(
-                "target: partition {id} of {target} has {} bytes on {member}, where max_partition_size_to_drop is {limit}; raise it for the operator's user",
+                "target: partition {id} of {target} has {} bytes on {replica}, where max_partition_size_to_drop is {limit}; raise it for the operator's user",
                 parts.bytes
             );
             return Some(Rule::T2.blocks(ErrorCode::CapabilityMissing, message));
         }
         its.readonly.then(|| {
-            Rule::T2.waits(ErrorCode::TargetInvalid, format!("target: {target} is read-only on {member}"))
+            Rule::T2.waits(ErrorCode::TargetInvalid, format!("target: {target} is read-only on {replica}"))
         })
     }
 
     /// What would keep the target from getting the source's rows, or the twin from getting the target's.
-    fn uncopyable(&self, (member, its): Replica<'_>) -> Option<Finding> {
-        let (Names { target, candidate, .. }, member) = (self.names, self.inventory.name_of(member));
+    fn uncopyable(&self, (replica, its): Answering<'_>) -> Option<Finding> {
+        let (Names { target, candidate, .. }, replica) = (self.names, self.inventory.name_of(replica));
         let has_twin = self.retain_seconds().is_some();
         if has_twin && its.twin_engine.contains("'[HIDDEN]'") {
             let message = format!(
@@ -307,12 +307,12 @@ impl<'a> Subject<'a> {
             );
             return Some(Rule::T5.blocks(ErrorCode::TargetInvalid, message).remedied(COPYABLE));
         }
-        unsettled(self.names, candidate, &its.source, &member)
-            .or_else(|| unsettled(self.names, target, &its.target, &member).filter(|_| has_twin))
+        unsettled(self.names, candidate, &its.source, &replica)
+            .or_else(|| unsettled(self.names, target, &its.target, &replica).filter(|_| has_twin))
     }
 
     /// T-3: every replica has the whole source. P-2: a load that missed a shard must not empty the partition there.
-    fn unloaded(&self, group: &[Replica<'_>]) -> Option<Finding> {
+    fn unloaded(&self, group: &[Answering<'_>]) -> Option<Finding> {
         let Names { target, candidate, .. } = self.names;
         let (first, its) = group.first()?;
         let first = self.inventory.name_of(first);

@@ -1,6 +1,6 @@
 //! T-2: differences between the target and the source for which a server refuses REPLACE PARTITION, or misreads the parts after it.
 
-use crate::observation::partitions::{MemberPartitions, PartedTable};
+use crate::observation::partitions::{PartedTable, ReplicaPartitions};
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{Token, tokenize};
 
@@ -8,8 +8,8 @@ use crate::sql::parse::{Token, tokenize};
 const CLAUSES: [&str; 6] = ["PARTITION", "PRIMARY", "ORDER", "SAMPLE", "TTL", "SETTINGS"];
 
 /// The first difference that the catalog can name.
-pub(super) fn difference(its: &MemberPartitions) -> Option<String> {
-    let MemberPartitions { target, source, .. } = its;
+pub(super) fn difference(its: &ReplicaPartitions) -> Option<String> {
+    let ReplicaPartitions { target, source, .. } = its;
     let type_in = |table: &PartedTable, name: &String| {
         table.columns.iter().find(|(its, _)| its == name).map(|(_, data_type)| data_type.clone())
     };
@@ -42,7 +42,7 @@ pub(super) fn difference(its: &MemberPartitions) -> Option<String> {
 }
 
 /// A column whose type names no time zone has that of the session which created the table, and the keys follow it.
-pub(super) fn other_zone(its: &MemberPartitions) -> Option<String> {
+pub(super) fn other_zone(its: &ReplicaPartitions) -> Option<String> {
     let ((name, old), (_, new)) =
         its.target.zones.iter().zip(&its.source.zones).find(|(old, new)| old != new)?;
     Some(format!(
@@ -95,8 +95,8 @@ fn granules(target: &[Token], source: &[Token], fixed_by_default: bool) -> Optio
 mod tests {
     use super::*;
 
-    fn pair(target: PartedTable, source: PartedTable) -> MemberPartitions {
-        MemberPartitions { target, source, ..MemberPartitions::default() }
+    fn pair(target: PartedTable, source: PartedTable) -> ReplicaPartitions {
+        ReplicaPartitions { target, source, ..ReplicaPartitions::default() }
     }
 
     fn pairs(list: &[(&str, &str)]) -> Vec<(String, String)> {
@@ -167,7 +167,7 @@ mod tests {
             ((8192, fixed), (8192, fixed), false, None),
             ((8192, fixed), (8192, ""), false, kind),
         ] {
-            let its = MemberPartitions { fixed_granules, ..pair(table(target), table(source)) };
+            let its = ReplicaPartitions { fixed_granules, ..pair(table(target), table(source)) };
             assert_eq!(difference(&its).as_deref(), expected, "{target:?} {source:?} {fixed_granules}");
         }
     }

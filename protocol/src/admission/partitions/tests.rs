@@ -17,7 +17,7 @@ fn listing(partitions: usize) -> PartitionTerms {
 struct Scene {
     terms: Terms,
     inventory: Inventory,
-    by_member: Vec<MemberTables>,
+    by_replica: Vec<ReplicaTables>,
     replicated_database: bool,
     answer: PartitionAnswer,
 }
@@ -29,8 +29,8 @@ impl Scene {
         let parts = Parts { rows: 10, bytes: 100, ..Parts::default() };
         let partitions = terms.partitions.list.iter().map(|id| (id.clone(), parts)).collect();
         let table = PartedTable { partitions, ..PartedTable::default() };
-        let its = MemberPartitions { target: table.clone(), source: table, ..MemberPartitions::default() };
-        let (mut members, mut by_member, mut answer) = (Vec::new(), Vec::new(), PartitionAnswer::default());
+        let its = ReplicaPartitions { target: table.clone(), source: table, ..ReplicaPartitions::default() };
+        let (mut replicas, mut by_replica, mut answer) = (Vec::new(), Vec::new(), PartitionAnswer::default());
         for shard in 1..=shards {
             let uuid = |n: u32| format!("00000000-0000-0000-{n:04}-{shard:012}");
             let generation = |n| GenerationIdentity {
@@ -41,16 +41,16 @@ impl Scene {
                 zookeeper_path: format!("/tables/{n}/{shard}"),
             };
             let server_uuid = ServerUuid::parse(&uuid(0)).expect("a UUID");
-            answer.members.push((server_uuid.clone(), its.clone()));
-            members.push(Member { shard, replica: 1, host: format!("h{shard}"), port: 9000, server_uuid });
-            by_member.push(MemberTables { predecessor: Some(generation(1)), desired: generation(2) });
+            answer.replicas.push((server_uuid.clone(), its.clone()));
+            replicas.push(Replica { shard, number: 1, host: format!("h{shard}"), port: 9000, server_uuid });
+            by_replica.push(ReplicaTables { predecessor: Some(generation(1)), desired: generation(2) });
         }
-        let inventory = Inventory { cluster: "c".into(), members };
-        Self { terms, inventory, by_member, replicated_database: false, answer }
+        let inventory = Inventory { cluster: "c".into(), replicas };
+        Self { terms, inventory, by_replica, replicated_database: false, answer }
     }
 
-    fn first(&mut self) -> &mut MemberPartitions {
-        &mut self.answer.members[0].1
+    fn first(&mut self) -> &mut ReplicaPartitions {
+        &mut self.answer.replicas[0].1
     }
 
     /// Asserts that there is one finding and that it has this text, or that there is none.
@@ -61,7 +61,7 @@ impl Scene {
             rows: RowExpectation::Between { min: 1, max: None },
             terms: &self.terms,
             inventory: &self.inventory,
-            by_member: &self.by_member,
+            by_replica: &self.by_replica,
             replicated_database: self.replicated_database,
             in_set: false,
         };
@@ -120,7 +120,7 @@ fn a_table_that_is_replicated_across_shards_is_refused_only_in_a_replicated_data
     ] {
         let mut scene = Scene { replicated_database, ..Scene::new(shards, 1) };
         if across {
-            scene.by_member[1] = scene.by_member[0].clone();
+            scene.by_replica[1] = scene.by_replica[0].clone();
         }
         scene.finds(expected);
     }
@@ -134,7 +134,7 @@ fn schemas_with_different_digests_may_differ_only_in_redundant_parentheses() {
     };
     for (default, expected) in [("(a + 1)", None), ("a + 2", Some("does not have the structure of t"))] {
         let mut scene = Scene::new(1, 1);
-        scene.by_member[0].desired.schema_digest = Digest::of_bytes(b"another schema");
+        scene.by_replica[0].desired.schema_digest = Digest::of_bytes(b"another schema");
         scene.first().target.define(&create("a + 1"), "");
         scene.first().source.define(&create(default), "");
         scene.finds(expected);

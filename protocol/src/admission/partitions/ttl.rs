@@ -3,7 +3,7 @@
 //! A part stores when its rows expire, and REPLACE PARTITION keeps that. Once the deadline has passed, the server drops the
 //! part or clears the column without reading a row, whatever the TTL of its table says.
 
-use crate::observation::partitions::{MemberPartitions, PartDeadline};
+use crate::observation::partitions::{PartDeadline, ReplicaPartitions};
 use crate::sql::ttl::Ttl;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -18,7 +18,7 @@ const SAME_TTL: &str = "On every replica, run ALTER TABLE … MODIFY SETTING mat
 const RECALCULATE: &str = "On every replica, run ALTER TABLE … MODIFY SETTING materialize_ttl_recalculate_only = 1 on that table. Then run ALTER TABLE … MATERIALIZE TTL, which without that setting deletes the rows whose old deadline has passed.";
 
 /// Objects if the two tables delete rows or clear columns by different rules.
-pub(crate) fn other_ttl(its: &MemberPartitions, target: &str, source: &str) -> Option<Finding> {
+pub(crate) fn other_ttl(its: &ReplicaPartitions, target: &str, source: &str) -> Option<Finding> {
     let is_same = its.target.ttls.iter().map(Ttl::meaning).eq(its.source.ttls.iter().map(Ttl::meaning));
     (!is_same).then(|| {
         let message = format!(
@@ -29,7 +29,7 @@ pub(crate) fn other_ttl(its: &MemberPartitions, target: &str, source: &str) -> O
 }
 
 /// Objects if a part of the source stores a deadline that the target's TTL does not give for its rows.
-pub(crate) fn other_deadline(its: &MemberPartitions, target: &str, source: &str) -> Option<Finding> {
+pub(crate) fn other_deadline(its: &ReplicaPartitions, target: &str, source: &str) -> Option<Finding> {
     its.deadlines.iter().find_map(|deadline| {
         let part = &deadline.part;
         let Some(stored) = deadline.stored else {
@@ -89,7 +89,7 @@ mod tests {
                 due: range(due),
                 stored: Some(range(stored)),
             };
-            let its = MemberPartitions { deadlines: vec![deadline], ..MemberPartitions::default() };
+            let its = ReplicaPartitions { deadlines: vec![deadline], ..ReplicaPartitions::default() };
             let found = other_deadline(&its, "t", "s").map(|it| it.message);
             let harm = found.as_deref().and_then(|message| Some(message.split_once("t would ")?.1));
             assert_eq!(harm, expected, "{its:?}");

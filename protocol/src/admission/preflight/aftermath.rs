@@ -3,6 +3,7 @@
 use super::merge::Pattern;
 use super::usage::{Usage, shown};
 use super::{ConfiguredDictionary, Definition};
+use crate::sql::engine::EngineName;
 use crate::sql::parse::{TableName, Token};
 
 /// Views of views are followed this far. It also ends a cycle.
@@ -15,7 +16,7 @@ pub fn readers_of(
     definitions: &[Definition],
     configured: &[ConfiguredDictionary],
 ) -> Vec<TableName> {
-    let passing = definitions.iter().filter(|its| its.engine != "MaterializedView");
+    let passing = definitions.iter().filter(|its| !its.engine.is_materialized_view());
     let usages: Vec<Usage<'_>> = passing.filter_map(Usage::of).collect();
     let (mut all, mut level) = (vec![table.clone()], vec![table.clone()]);
     for _ in 0..DEPTH_MAX {

@@ -2,12 +2,13 @@
 
 use super::columns::{Column, Readable, columns_of, gains_aggregate, holds, uuids_as_text};
 use super::usage::{Selection, Usage, names_in};
-use super::{Definition, MemberFacts};
+use super::{Definition, ReplicaFacts};
 use crate::observation::rebuild::Both;
+use crate::sql::engine::EngineName;
 use crate::sql::parse::tokenize;
 use crate::types::identity::Names;
 
-/// Target and candidate on one member.
+/// Target and candidate on one replica.
 pub(super) struct Swap<'a> {
     tables: [&'a Definition; 2],
     old: Vec<Column>,
@@ -17,9 +18,9 @@ pub(super) struct Swap<'a> {
 
 impl<'a> Swap<'a> {
     /// None if there are no two tables to compare.
-    pub(super) fn of(names: &Names, facts: &'a MemberFacts, is_rebuild: bool) -> Option<Self> {
+    pub(super) fn of(names: &Names, facts: &'a ReplicaFacts, is_rebuild: bool) -> Option<Self> {
         let find = |table: &String| {
-            let mut tables = facts.definitions.iter().filter(|its| its.engine.ends_with("MergeTree"));
+            let mut tables = facts.definitions.iter().filter(|its| its.engine.is_merge_tree());
             tables.find(|its| its.name.database == names.database && its.name.table == *table)
         };
         let (old, new) = (find(&names.target)?, find(&names.candidate)?);
@@ -58,7 +59,7 @@ impl<'a> Swap<'a> {
                 .map(|its| its.name.clone())
                 .collect()
         };
-        let merges = |table: &Definition| table.engine.trim_start_matches("Replicated") != "MergeTree";
+        let merges = |table: &Definition| table.engine.merges_rows();
         let samples = |table: &Definition| table.create_query.contains(" SAMPLE BY ");
         let [old, new] = self.tables;
         let other = if whole_rows && visible(&self.old) != visible(&self.new) {
@@ -93,7 +94,7 @@ impl<'a> Swap<'a> {
 
     /// Y-9: this reader cannot change these columns first. The rebuild's survey asks for `ChangedColumns` instead.
     fn left_to_the_rebuild(&self, reader: &Definition) -> Vec<String> {
-        if !self.is_rebuild || reader.engine != "Distributed" {
+        if !self.is_rebuild || !reader.engine.is_distributed() {
             return Vec::new();
         }
         let [old, new] = self.tables.map(|it| it.create_query.as_str());

@@ -1,4 +1,4 @@
-//! B-9, K17: what depends on target or candidate.
+//! B-9: what depends on target or candidate.
 //!
 //! Dependents follow the **name**: after the publication they read, fill or guard the new generation, which is why
 //! the platform may accept them by kind. What would break, or what a server refuses, cannot be accepted.
@@ -10,7 +10,8 @@
 
 use super::breakage::Swap;
 use super::usage::{Usage, shown};
-use super::{Definition, DependentKind, MemberFacts};
+use super::{Definition, DependentKind, ReplicaFacts};
+use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
 use crate::sql::refreshable::Refreshable;
@@ -21,7 +22,7 @@ use crate::types::remedies;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The engine under which [`MemberFacts::definitions`] has a row policy.
+/// The engine under which [`ReplicaFacts::definitions`] has a row policy.
 const POLICY: &str = "RowPolicy";
 
 const CHANGE_FIRST: &str = "Change or drop the dependent on every replica first, or build a candidate that suits it. `accept.dependents` does not allow breaking a dependent.";
@@ -65,24 +66,24 @@ impl Bar {
     }
 }
 
-/// One finding for each use, naming every member that has it.
+/// One finding for each use, naming every replica that has it.
 pub(super) fn findings(
     names: &Names,
     accepted: &BTreeSet<DependentKind>,
-    members: &[(String, &MemberFacts)],
+    replicas: &[(String, &ReplicaFacts)],
     is_rebuild: bool,
 ) -> Vec<Finding> {
     let mut found: BTreeMap<Use, Vec<&str>> = BTreeMap::new();
-    for (member, facts) in members {
+    for (replica, facts) in replicas {
         for one in uses(names, facts, is_rebuild) {
-            found.entry(one).or_default().push(member);
+            found.entry(one).or_default().push(replica);
         }
     }
-    found.iter().map(|(one, members)| finding(names, accepted, one, &members.join(", "))).collect()
+    found.iter().map(|(one, replicas)| finding(names, accepted, one, &replicas.join(", "))).collect()
 }
 
-fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, members: &str) -> Finding {
-    let said = format!("dependents: {} {} {} on {members}", one.what, one.object, one.how);
+fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, replicas: &str) -> Finding {
+    let said = format!("dependents: {} {} {} on {replicas}", one.what, one.object, one.how);
     let code = ErrorCode::DependentsPresent;
     if let Bar::Broken(rule, remedy) = one.bar {
         return rule.blocks(code, said).remedied(remedy);
@@ -119,7 +120,7 @@ fn kind_of(engine: &str) -> Option<(Option<DependentKind>, &'static str)> {
     Some(match engine {
         "Dictionary" => (Some(DependentKind::Dictionary), "dictionary"),
         "MaterializedView" => (Some(DependentKind::MaterializedView), "materialized view"),
-        _ if engine.ends_with("View") => (Some(DependentKind::View), "view"),
+        _ if engine.is_view() => (Some(DependentKind::View), "view"),
         POLICY => (Some(DependentKind::RowPolicy), "row policy"),
         "Distributed" => (None, "Distributed table"),
         "Buffer" => (None, "Buffer table"),
@@ -134,7 +135,7 @@ pub(super) fn can_use_tables(engine: &str) -> bool {
     engine != POLICY && kind_of(engine).is_some()
 }
 
-fn uses(names: &Names, facts: &MemberFacts, is_rebuild: bool) -> BTreeSet<Use> {
+fn uses(names: &Names, facts: &ReplicaFacts, is_rebuild: bool) -> BTreeSet<Use> {
     let swap = Swap::of(names, facts, is_rebuild);
     let mut uses = BTreeSet::new();
     for definition in &facts.definitions {
@@ -171,12 +172,12 @@ fn breaking(rule: Rule, relation: &str, target: &str, why: &str) -> (String, Bar
 /// How a view, a dictionary or a forwarding table uses the names. A text that cannot be read is taken to refer to them.
 fn of_definition(
     names: &Names,
-    facts: &MemberFacts,
+    facts: &ReplicaFacts,
     swap: Option<&Swap<'_>>,
     definition: &Definition,
 ) -> Vec<(String, Bar)> {
     let usage = Usage::of(definition);
-    let rule = if definition.engine == "Distributed" { Rule::P4 } else { Rule::N5 };
+    let rule = if definition.engine.is_distributed() { Rule::P4 } else { Rule::N5 };
     let mut found = Vec::new();
     for pattern in usage.iter().flat_map(Usage::patterns) {
         if let Some((name, safe)) = pattern.overreach(names) {
@@ -206,7 +207,7 @@ fn of_definition(
         };
         let swap = swap.filter(|_| of_target);
         let refresh = || Refreshable::of(&definition.create_query);
-        let reads = usage.reads(&table) || (loads && definition.engine == "Dictionary");
+        let reads = usage.reads(&table) || (loads && definition.engine.is_dictionary());
         if reads {
             found.push(match swap.map(|swap| swap.against_reader(usage)) {
                 // Another table has other block numbers, and replaced partitions get new ones.
@@ -221,14 +222,14 @@ fn of_definition(
                 _ => (format!("reads {name}"), bar),
             });
         }
-        if usage.writes(&table) || (reads && definition.engine == "Buffer") {
+        if usage.writes(&table) || (reads && definition.engine.is_buffer()) {
             found.push(match swap.and_then(|swap| swap.against_writer(usage)) {
                 _ if refresh().is_some_and(|it| !it.appends) => {
                     (format!("overwrites {name} at each refresh"), Bar::Broken(Rule::B9, STOP_REFRESH))
                 }
                 Some(why) => breaking(rule, "writes to", name, &why),
                 // Once the name is gone, every insert into the view's source fails.
-                None if !of_target && definition.engine == "MaterializedView" => (
+                None if !of_target && definition.engine.is_materialized_view() => (
                     format!("writes to {name} and would break (that name goes away)"),
                     Bar::Broken(Rule::N5, CHANGE_FIRST),
                 ),
@@ -242,7 +243,7 @@ fn of_definition(
 fn of_configured<'a>(
     names: &'a Names,
     name: &'a str,
-    facts: &'a MemberFacts,
+    facts: &'a ReplicaFacts,
 ) -> impl Iterator<Item = Use> + 'a {
     let table = TableName { database: names.database.clone(), table: name.to_owned() };
     facts.configured.iter().filter_map(move |dictionary| {
@@ -268,12 +269,16 @@ fn source_reads(read: &str, table: &TableName) -> Option<(&'static str, Bar)> {
     (read == shown(table)).then_some(("reads", Bar::Accepted))
 }
 
-fn loading<'a>(name: &'a str, facts: &'a MemberFacts) -> impl Iterator<Item = TableName> + 'a {
+fn loading<'a>(name: &'a str, facts: &'a ReplicaFacts) -> impl Iterator<Item = TableName> + 'a {
     facts.tables.iter().filter(move |t| t.name == name).flat_map(|t| t.loading_dependents.iter().cloned())
 }
 
 /// What the server counts as a dependent, although no view's or dictionary's text names the table.
-fn of_loading<'a>(names: &'a Names, name: &'a str, facts: &'a MemberFacts) -> impl Iterator<Item = Use> + 'a {
+fn of_loading<'a>(
+    names: &'a Names,
+    name: &'a str,
+    facts: &'a ReplicaFacts,
+) -> impl Iterator<Item = Use> + 'a {
     let refuses = facts.limits.checks_loading || facts.limits.checks_references;
     loading(name, facts).filter(|dependent| !facts.definitions.iter().any(|d| d.name == *dependent)).map(
         move |dependent| Use {
@@ -289,7 +294,7 @@ fn of_loading<'a>(names: &'a Names, name: &'a str, facts: &'a MemberFacts) -> im
 /// Policies stay with the name. One that only one of the two names has would guard, or not guard, other rows afterwards;
 /// one that both have does not guard the predecessor under its last name. One on the whole database guards all three.
 /// A later server may move policies with the table (ClickHouse 108478): alike on both names is right there too.
-fn row_policies<'a>(names: &'a Names, facts: &'a MemberFacts) -> impl Iterator<Item = Use> + 'a {
+fn row_policies<'a>(names: &'a Names, facts: &'a ReplicaFacts) -> impl Iterator<Item = Use> + 'a {
     let on =
         |table: &str, effect: &str| facts.policies.iter().any(|p| p.table == table && p.effect == effect);
     let replaces = facts.tables.iter().any(|table| table.name == names.target);
@@ -316,7 +321,7 @@ fn row_policies<'a>(names: &'a Names, facts: &'a MemberFacts) -> impl Iterator<I
 
 /// Grants stay with the name. Those on columns that only one of the two names has would be held, after the
 /// publication, on columns of another generation.
-fn column_grants(names: &Names, facts: &MemberFacts) -> BTreeSet<Use> {
+fn column_grants(names: &Names, facts: &ReplicaFacts) -> BTreeSet<Use> {
     let on = |table: &str| -> BTreeSet<String> {
         let grants = facts.grants.iter().filter(|g| {
             g.database.as_deref() == Some(&names.database) && g.table.as_deref() == Some(table) && !g.wildcard

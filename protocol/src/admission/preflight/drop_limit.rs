@@ -1,7 +1,7 @@
 //! G-3: ClickHouse's size limits protect the user's data from a DROP. They are applied before the record is taken, so that a
 //! refused DROP never holds it.
 
-use super::MemberFacts;
+use super::ReplicaFacts;
 use crate::observation::failure::ReadFailure;
 use crate::observation::unread::read_failures;
 use crate::record::Retained;
@@ -13,19 +13,19 @@ use crate::types::remedies;
 use crate::types::rule::Rule;
 
 /// A target that the publication would drop. The code is that of a server that cannot do what a step needs.
-pub(super) fn too_large(names: &Names, facts: &MemberFacts, member: &str) -> Option<Finding> {
+pub(super) fn too_large(names: &Names, facts: &ReplicaFacts, replica: &str) -> Option<Finding> {
     let limit = facts.limits.drop_bytes_max;
     let bytes = facts.tables.iter().find(|t| t.name == names.target)?.bytes;
     (limit > 0 && bytes > limit).then(|| {
         let message = format!(
-            "target: {} has {bytes} bytes on {member}, where max_table_size_to_drop is {limit}; ClickHouse would refuse to drop the old table (error 359)",
+            "target: {} has {bytes} bytes on {replica}, where max_table_size_to_drop is {limit}; ClickHouse would refuse to drop the old table (error 359)",
             names.target
         );
         Rule::G3.blocks(ErrorCode::CapabilityMissing, message).remedied(remedies::DROP_LIMIT)
     })
 }
 
-/// The sizes of the tables that a target may retain, on every member.
+/// The sizes of the tables that a target may retain, on every replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct RetainedSizes {
     /// Every answer.
@@ -34,7 +34,7 @@ pub struct RetainedSizes {
     pub failures: Vec<(String, ReadFailure)>,
 }
 
-/// One table on one member.
+/// One table on one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct RetainedSize {
     /// Host and port.
@@ -78,7 +78,7 @@ impl RetainedSizes {
         self.tables.iter().filter(|its| its.table == kept.name).find_map(over)
     }
 
-    /// A member that did not answer may have a lower limit.
+    /// A replica that did not answer may have a lower limit.
     pub(crate) fn unread(&self) -> Option<Finding> {
         read_failures(&self.failures)
     }

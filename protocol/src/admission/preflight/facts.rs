@@ -1,4 +1,4 @@
-//! What every member is asked at admission, beyond what the names are (B-4, B-7, B-9).
+//! What every replica is asked at admission, beyond what the names are (B-4, B-7, B-9).
 
 use super::rights::Right;
 use crate::observation::backlog::Backlog;
@@ -7,7 +7,7 @@ use crate::sql::parse::TableName;
 use crate::types::identity::{Names, ServerUuid};
 use std::collections::BTreeSet;
 
-/// What to read of every member, each at its own endpoint: rights and settings are those of the user there.
+/// What to read of every replica, each at its own endpoint: rights and settings are those of the user there.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PreflightAsk {
     /// Cluster name.
@@ -18,7 +18,7 @@ pub struct PreflightAsk {
     pub target: String,
     /// Name of the new generation.
     pub candidate: String,
-    /// Replication path of the candidate (K04). With several shards it is the first one's, and each member adds its own.
+    /// Replication path of the candidate. With several shards it is the first one's, and each replica adds its own.
     pub zookeeper_path: String,
     /// That of the target: whatever lies below it goes when the old table is dropped.
     pub replaced_path: Option<String>,
@@ -70,7 +70,6 @@ pub struct Accepted {
 /// A view or dictionary, of any database.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Definition {
-    /// Its name.
     pub name: TableName,
     /// `system.tables.engine`.
     pub engine: String,
@@ -81,7 +80,6 @@ pub struct Definition {
 /// A dictionary from a server's configuration files: it has no CREATE.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ConfiguredDictionary {
-    /// Its name.
     pub name: String,
     /// `system.dictionaries.source`.
     pub source: String,
@@ -137,12 +135,12 @@ pub struct Grant {
     pub wildcard: bool,
 }
 
-/// The replicas that Keeper knows of a table (K08).
+/// The replicas that Keeper knows of a table.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ReplicaSet {
     /// Target or candidate.
     pub table: String,
-    /// This member's replica.
+    /// The table's replica on this server.
     pub own: String,
     /// `total_replicas`.
     pub total: u64,
@@ -163,12 +161,10 @@ pub struct Limits {
     pub entry_format: Option<u64>,
 }
 
-/// What one member answered.
+/// What one replica answered.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct MemberFacts {
-    /// Who.
+pub struct ReplicaFacts {
     pub server_uuid: ServerUuid,
-    /// `version()`.
     pub server_version: String,
     /// Views, dictionaries and forwarding tables whose text may name target or candidate, and those two tables themselves (N-5).
     /// The target's row policies are here too, with the engine `RowPolicy` and their filter without its literals. So is each
@@ -181,7 +177,6 @@ pub struct MemberFacts {
     pub tables: Vec<TableUse>,
     /// On target and candidate.
     pub policies: Vec<Policy>,
-    /// See [`Grant`].
     pub grants: Vec<Grant>,
     /// Whatever has the candidate's replication path, the candidate included.
     pub same_path: Vec<TableName>,
@@ -189,7 +184,6 @@ pub struct MemberFacts {
     pub below_target: Vec<TableName>,
     /// Of target and candidate, where there.
     pub replicas: Vec<ReplicaSet>,
-    /// See [`Limits`].
     pub limits: Limits,
 }
 
@@ -198,21 +192,20 @@ pub struct MemberFacts {
 pub struct FailedRead {
     /// Host and port.
     pub endpoint: String,
-    /// Why.
     pub failure: ReadFailure,
     /// The rights that this read takes.
     pub needs: &'static [Right],
 }
 
-/// What all members answered.
+/// What all replicas answered.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PreflightAnswer {
     /// Every answer.
-    pub members: Vec<MemberFacts>,
+    pub replicas: Vec<ReplicaFacts>,
     /// Reads that gave nothing.
     pub failures: Vec<FailedRead>,
     /// Where the authority records are: rights on it are needed too.
-    pub facade: TableName,
+    pub control_table: TableName,
     /// Only if asked for.
     pub backlog: Vec<Backlog>,
 }

@@ -1,10 +1,10 @@
-//! What the operator's user must hold on every member, against `system.grants`.
+//! What the operator's user must hold on every replica, against `system.grants`.
 //!
 //! `CHECK GRANT` would ask the server itself, but the 24.8 line has no such statement; and the column grants of B-9
 //! take `system.grants` anyway. Both lines have the same rows, so there is one way for both.
 
 use super::rights::{DatabaseScope, Grantee, Object, Right, Told, statements};
-use super::{Grant, MemberFacts, Subject};
+use super::{Grant, ReplicaFacts, Subject};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -14,9 +14,9 @@ use crate::types::rule::Rule;
 /// Whether a grant of `access` holds a right: the right itself, or a group around it. Revocations are told alike.
 fn is_in(right: Right, access: &str) -> bool {
     let groups: &[&str] = match right {
-        Right::CreateTable | Right::FacadeCreate => &["CREATE"],
+        Right::CreateTable | Right::ControlTableCreate => &["CREATE"],
         Right::DropTable => &["DROP"],
-        Right::FacadeUpdate => &["ALTER", "ALTER TABLE"],
+        Right::ControlTableUpdate => &["ALTER", "ALTER TABLE"],
         Right::ShowTables | Right::ShowDictionaries => &["SHOW"],
         _ => &[],
     };
@@ -49,7 +49,7 @@ const ANY_EXAMPLE: &str = "any__pub_0123456789abcdef";
 
 /// What every publication takes; then what it takes of its names, as `published` says.
 fn needs(
-    facade: &TableName,
+    control_table: &TableName,
     on_cluster: bool,
     published: impl Fn(Right) -> Vec<(TableName, String)>,
 ) -> Vec<Need> {
@@ -61,9 +61,9 @@ fn needs(
                 let each = published(right).into_iter();
                 needs.extend(each.map(|(on, shown)| Need { right, on: Some(on), shown }));
             }
-            Object::Facade => {
-                let shown = format!("{}.{}", facade.database, facade.table);
-                needs.push(Need { right, on: Some(facade.clone()), shown });
+            Object::ControlTable => {
+                let shown = format!("{}.{}", control_table.database, control_table.table);
+                needs.push(Need { right, on: Some(control_table.clone()), shown });
             }
             Object::Everything | Object::System | Object::Engine => {
                 needs.push(Need { right, on: None, shown: "*.*".to_owned() });
@@ -110,20 +110,21 @@ impl DatabaseScope {
     }
 }
 
-/// What the user lacks on a member before anything certain is published: what every publication takes blocks; a
+/// What the user lacks on a replica before anything certain is published: what every publication takes blocks; a
 /// database that is not granted as a whole is a warning, since single tables of it may be.
 ///
 /// P-6: without `on_cluster` the control database is `Replicated`, and the user needs `CLUSTER` only
 /// when it publishes in an `Atomic` one.
-pub fn cluster_rights(to: &Grantee<'_>, on_cluster: bool, grants: &[Grant], member: &str) -> Vec<Finding> {
-    let whole = needs(to.facade, on_cluster, |_| to.databases.iter().map(DatabaseScope::any).collect());
+pub fn cluster_rights(to: &Grantee<'_>, on_cluster: bool, grants: &[Grant], replica: &str) -> Vec<Finding> {
+    let whole =
+        needs(to.control_table, on_cluster, |_| to.databases.iter().map(DatabaseScope::any).collect());
     let (always, whole): (Vec<Need>, Vec<Need>) =
         whole.into_iter().partition(|need| need.right.on() != Object::Published);
     let blocking = lacking(&always, grants, to)
-        .map(|missing| refused(format!("grants: on {member} the operator's user lacks {missing}")));
+        .map(|missing| refused(format!("grants: on {replica} the operator's user lacks {missing}")));
     let warning = lacking(&whole, grants, to).map(|missing| {
         let message = format!(
-            "grants: spec.access allows more tables than the user's grants cover; on {member} it lacks {missing}"
+            "grants: spec.access allows more tables than the user's grants cover; on {replica} it lacks {missing}"
         );
         Rule::B4.warns(ErrorCode::AccessDenied, message)
     });
@@ -151,22 +152,22 @@ fn lacking(needs: &[Need], grants: &[Grant], to: &Grantee<'_>) -> Option<String>
     (!rights.is_empty()).then(|| format!("{each}; run there: {}", remedy(&rights, to)))
 }
 
-/// What the platform runs on a member.
+/// What the platform runs on a replica.
 pub(super) fn remedy(rights: &[Right], to: &Grantee<'_>) -> String {
     statements(rights, to).into_iter().map(|statement| statement.sql).collect::<Vec<_>>().join("; ")
 }
 
-/// One finding with everything that is missing on a member.
+/// One finding with everything that is missing on a replica.
 pub(super) fn missing(
     names: &Names,
     subject: &Subject,
     to: &Grantee<'_>,
-    facts: &MemberFacts,
-    member: &str,
+    facts: &ReplicaFacts,
+    replica: &str,
 ) -> Option<Finding> {
-    let needs = needs(to.facade, subject.on_cluster, |right| on_names(names, subject.replaces, right));
+    let needs = needs(to.control_table, subject.on_cluster, |right| on_names(names, subject.replaces, right));
     lacking(&needs, &facts.grants, to)
-        .map(|missing| refused(format!("grants: on {member} the operator's user lacks {missing}")))
+        .map(|missing| refused(format!("grants: on {replica} the operator's user lacks {missing}")))
 }
 
 /// T-3, T-4: the rights that only a publication of partitions needs, on the target and on its twin.
@@ -174,7 +175,7 @@ pub(super) fn missing_for_partitions(
     names: &Names,
     replicated: bool,
     grants: &[Grant],
-    member: &str,
+    replica: &str,
 ) -> Option<Finding> {
     let tables = [names.target.clone(), format!("{}{RETIRED_EXAMPLE}", names.target)]
         .map(|table| TableName { database: names.database.clone(), table });
@@ -190,7 +191,7 @@ pub(super) fn missing_for_partitions(
     (!missing.is_empty()).then(|| {
         let (rights, database) = (missing.join(", "), crate::sql::quoting::identifier(&names.database));
         refused(format!(
-            "grants: on {member} the operator's user lacks what partitions need; run there: GRANT {rights} ON {database}.* TO <user>"
+            "grants: on {replica} the operator's user lacks what partitions need; run there: GRANT {rights} ON {database}.* TO <user>"
         ))
     })
 }

@@ -2,14 +2,14 @@
 
 use super::rights::{DatabaseScope, Grantee};
 use super::usage::{Usage, shown};
-use super::{Definition, ENTRY_FORMAT_MIN, MemberFacts, PreflightAnswer, PreflightAsk, Subject};
+use super::{Definition, ENTRY_FORMAT_MIN, PreflightAnswer, PreflightAsk, ReplicaFacts, Subject};
 use super::{dependents, grants, hidden, old_entries, unread};
 use crate::admission::leftover::kept;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
 
-/// The table is asked about as the target too, because paths below it and definitions are read for a target. Each member
+/// The table is asked about as the target too, because paths below it and definitions are read for a target. Each replica
 /// adds the paths of its own table.
 pub(crate) fn ask(names: &Names, zookeeper_path: &str) -> PreflightAsk {
     let path = zookeeper_path.to_owned();
@@ -19,21 +19,21 @@ pub(crate) fn ask(names: &Names, zookeeper_path: &str) -> PreflightAsk {
 
 pub(crate) fn check(names: &Names, subject: &Subject, answer: &PreflightAnswer) -> Result<(), Finding> {
     let databases = [DatabaseScope::Name(names.database.clone())];
-    let to = Grantee { user: None, databases: &databases, facade: &answer.facade };
+    let to = Grantee { user: None, databases: &databases, control_table: &answer.control_table };
     let mut findings = unread(&subject.inventory, answer, &to);
-    for facts in &answer.members {
-        let member = subject.inventory.name_of_server(&facts.server_uuid);
-        findings.extend(hidden::findings(&[(member.clone(), facts)]));
-        findings.extend(obstacle(names, facts).map(|why| kept(format!("on {member} {why}"))));
-        findings.extend(grants::missing(names, subject, &to, facts, &member));
+    for facts in &answer.replicas {
+        let replica = subject.inventory.name_of_server(&facts.server_uuid);
+        findings.extend(hidden::findings(&[(replica.clone(), facts)]));
+        findings.extend(obstacle(names, facts).map(|why| kept(format!("on {replica} {why}"))));
+        findings.extend(grants::missing(names, subject, &to, facts, &replica));
         if facts.limits.entry_format.is_some_and(|version| version < ENTRY_FORMAT_MIN) {
-            findings.push(old_entries(&member));
+            findings.push(old_entries(&replica));
         }
     }
     findings.into_iter().next().map_or(Ok(()), Err)
 }
 
-fn obstacle(names: &Names, facts: &MemberFacts) -> Option<String> {
+fn obstacle(names: &Names, facts: &ReplicaFacts) -> Option<String> {
     let table = TableName { database: names.database.clone(), table: names.candidate.clone() };
     if let Some(other) = facts.same_path.iter().chain(&facts.below_target).find(|other| **other != table) {
         return Some(format!("{} has its Keeper path, or one below it", shown(other)));
@@ -61,7 +61,7 @@ mod tests {
     use crate::admission::Admitted;
     use crate::admission::preflight::{ConfiguredDictionary, Grant, Limits, TableUse};
     use crate::observation::generation::GenerationIdentity;
-    use crate::observation::inventory::{Inventory, Member};
+    use crate::observation::inventory::{Inventory, Replica};
     use crate::types::canonical::Digest;
     use crate::types::identity::{ServerUuid, TableUuid};
 
@@ -75,11 +75,11 @@ mod tests {
         TableName { database: "db".into(), table: name.into() }
     }
 
-    /// Checks a leftover of 100 bytes on one member, where only `change` can put something in the way.
-    fn checked(change: impl FnOnce(&mut MemberFacts)) -> Result<(), Finding> {
+    /// Checks a leftover of 100 bytes on one replica, where only `change` can put something in the way.
+    fn checked(change: impl FnOnce(&mut ReplicaFacts)) -> Result<(), Finding> {
         let server_uuid = ServerUuid::parse(UUID).expect("a UUID");
-        let member =
-            Member { shard: 1, replica: 1, host: "h1".into(), port: 9000, server_uuid: server_uuid.clone() };
+        let replica =
+            Replica { shard: 1, number: 1, host: "h1".into(), port: 9000, server_uuid: server_uuid.clone() };
         let desired = GenerationIdentity {
             uuid: TableUuid::parse(UUID).expect("a UUID"),
             engine_digest: Digest::of_bytes(b"engine"),
@@ -87,8 +87,8 @@ mod tests {
             zookeeper_name: "default".into(),
             zookeeper_path: "/tables/1".into(),
         };
-        let inventory = Inventory { cluster: "c".into(), members: vec![member] };
-        let tables = vec![crate::record::MemberTables { predecessor: None, desired }];
+        let inventory = Inventory { cluster: "c".into(), replicas: vec![replica] };
+        let tables = vec![crate::record::ReplicaTables { predecessor: None, desired }];
         let subject = Subject::of(&Admitted::of(inventory, tables, 1).unwrap());
         let all = Grant {
             grantee: "publisher".into(),
@@ -100,7 +100,7 @@ mod tests {
             revoked: false,
             wildcard: false,
         };
-        let mut facts = MemberFacts {
+        let mut facts = ReplicaFacts {
             server_uuid,
             server_version: "25.8".into(),
             definitions: Vec::new(),
@@ -115,9 +115,9 @@ mod tests {
         };
         change(&mut facts);
         let answer = PreflightAnswer {
-            members: vec![facts],
+            replicas: vec![facts],
             failures: Vec::new(),
-            facade: table("control"),
+            control_table: table("control"),
             backlog: Vec::new(),
         };
         check(&names(), &subject, &answer)

@@ -1,6 +1,6 @@
 //! Finds problems that a publication would otherwise meet halfway, such as missing grants, dependent views, or a table too large
 //! to drop. It only judges facts that were read from every replica, before the Keeper record is taken.
-//! Rules B-4, B-7 and B-9, and cases K04, K08, K17, K19 and K21 of tools/cases.required.
+//! Rules B-4, B-7 and B-9.
 
 pub mod aftermath;
 mod breakage;
@@ -26,13 +26,13 @@ pub use subject::Subject;
 pub use grants::cluster_rights;
 
 pub use facts::{
-    Accepted, ConfiguredDictionary, Definition, DependentKind, FailedRead, Grant, Limits, MemberFacts,
-    Policy, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
+    Accepted, ConfiguredDictionary, Definition, DependentKind, FailedRead, Grant, Limits, Policy,
+    PreflightAnswer, PreflightAsk, ReplicaFacts, ReplicaSet, TableUse,
 };
 
 use crate::admission::Admitted;
 use crate::observation::failure::ReadFailure;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::unread::read_failure;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -55,7 +55,7 @@ pub fn judge(names: &Names, accepted: &Accepted, bound: &Admitted, answer: &Pref
     Subject::of(bound).judge(names, accepted, answer)
 }
 
-/// Reads that failed, with every right that is missing at an endpoint in one finding (K19); and members that said
+/// Reads that failed, with every right that is missing at an endpoint in one finding; and replicas that said
 /// nothing at all.
 fn unread(inventory: &Inventory, answer: &PreflightAnswer, to: &Grantee<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -76,12 +76,12 @@ fn unread(inventory: &Inventory, answer: &PreflightAnswer, to: &Grantee<'_>) -> 
     }
     findings.extend(failed.into_iter().map(|(endpoint, failure)| read_failure(endpoint, failure)));
     if findings.is_empty() {
-        for member in &inventory.members {
-            let answers = answer.members.iter().filter(|m| m.server_uuid == member.server_uuid).count();
+        for replica in &inventory.replicas {
+            let answers = answer.replicas.iter().filter(|m| m.server_uuid == replica.server_uuid).count();
             if answers != 1 {
                 let message = format!(
                     "{} returned {answers} responses to the preflight checks, expected one",
-                    inventory.name_of(member)
+                    inventory.name_of(replica)
                 );
                 findings.push(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
             }
@@ -99,15 +99,15 @@ pub fn refusal(endpoint: &str, needs: &[Right], to: &Grantee<'_>) -> Finding {
     Rule::B4.blocks(ErrorCode::AccessDenied, message)
 }
 
-/// A table of another name, anywhere on a member, replicates under the candidate's path.
-fn path_taken(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding> {
+/// A table of another name, anywhere on a replica, replicates under the candidate's path.
+fn path_taken(names: &Names, facts: &ReplicaFacts, replica: &str) -> Vec<Finding> {
     let own = TableName { database: names.database.clone(), table: names.candidate.clone() };
     let others: BTreeSet<&TableName> = facts.same_path.iter().filter(|found| **found != own).collect();
     others
         .into_iter()
         .map(|other| {
             let message = format!(
-                "candidate: {}.{} on {member} has the same replication path; give the candidate its own path, preferably with {{uuid}}",
+                "candidate: {}.{} on {replica} has the same replication path; give the candidate its own path, preferably with {{uuid}}",
                 other.database, other.table
             );
             Rule::B7.blocks(ErrorCode::CandidateInvalid, message)
@@ -116,7 +116,7 @@ fn path_taken(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding> 
 }
 
 /// G-3: with the last replica of a table, a server removes everything below its path in Keeper.
-fn below_target(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding> {
+fn below_target(names: &Names, facts: &ReplicaFacts, replica: &str) -> Vec<Finding> {
     let below = |found: &TableName| {
         let TableName { database, table } = found;
         let own = *database == names.database && *table == names.candidate;
@@ -126,7 +126,7 @@ fn below_target(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding
             (ErrorCode::TargetInvalid, format!("target: the replication path of {database}.{table}"))
         };
         let message = format!(
-            "{whose} on {member} is below that of {}; dropping the old table would delete it from Keeper",
+            "{whose} on {replica} is below that of {}; dropping the old table would delete it from Keeper",
             names.target
         );
         Rule::G3.blocks(code, message).remedied(remedies::PATH_BELOW)
@@ -135,26 +135,26 @@ fn below_target(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding
 }
 
 /// B-5: one that the probe of the cluster could not see, for want of a right that is there by now.
-fn other_facade(facts: &MemberFacts, own: &TableName, member: &str) -> Option<Finding> {
+fn other_control_table(facts: &ReplicaFacts, own: &TableName, replica: &str) -> Option<Finding> {
     let is_other = |found: &&Definition| {
         found.engine == "KeeperMap" && found.name.table == own.table && found.name.database != own.database
     };
     facts.definitions.iter().find(is_other).map(|found| {
         let message = format!(
-            "{member}: {} exists in database {} too, not only in controlDatabase {}; a PublicationCluster with that controlDatabase owns it",
+            "{replica}: {} exists in database {} too, not only in controlDatabase {}; a PublicationCluster with that controlDatabase owns it",
             own.table, found.name.database, own.database
         );
-        Rule::B5.blocks(ErrorCode::CapabilityMissing, message).remedied(remedies::FACADE_KEPT)
+        Rule::B5.blocks(ErrorCode::CapabilityMissing, message).remedied(remedies::CONTROL_TABLE_KEPT)
     })
 }
 
 /// B-4, D-3: entries of an older format keep no settings, and the token is one: what was sent would never be found again.
 pub const ENTRY_FORMAT_MIN: u64 = 2;
 
-/// A member whose user writes such entries.
-pub fn old_entries(member: &str) -> Finding {
+/// A replica whose user writes such entries.
+pub fn old_entries(replica: &str) -> Finding {
     let message =
-        format!("distributed_ddl_entry_format_version is below {ENTRY_FORMAT_MIN} on {member}; raise it");
+        format!("distributed_ddl_entry_format_version is below {ENTRY_FORMAT_MIN} on {replica}; raise it");
     Rule::B4.blocks(ErrorCode::CapabilityMissing, message)
 }
 
@@ -166,8 +166,8 @@ pub struct Older {
     pub entry: String,
     /// Since its creation, by the clock of the server that was asked.
     pub age_s: u64,
-    /// Members on which it is the oldest that is unfinished, by replica.
-    pub members: Vec<String>,
+    /// Replicas on which it is the oldest that is unfinished, by replica.
+    pub replicas: Vec<String>,
 }
 
 impl Older {
@@ -177,8 +177,8 @@ impl Older {
 
 impl fmt::Display for Older {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { entry, age_s, members } = self;
-        let on = members.join(", ");
+        let Self { entry, age_s, replicas } = self;
+        let on = replicas.join(", ");
         write!(
             f,
             "DDL queue: {entry} has been unfinished on {on} for {age_s} s; the operator's statement would wait behind it"
@@ -186,20 +186,20 @@ impl fmt::Display for Older {
     }
 }
 
-/// Each host runs its entries in order. In the order of the members.
+/// Each host runs its entries in order. In the order of the replicas.
 pub fn backlog(inventory: &Inventory, entries: &[Backlog]) -> Vec<Older> {
-    let mut members: Vec<&Member> = inventory.members.iter().collect();
-    members.sort_by_key(|member| (member.shard, member.replica));
+    let mut replicas: Vec<&Replica> = inventory.replicas.iter().collect();
+    replicas.sort_by_key(|replica| (replica.shard, replica.number));
     let mut found: Vec<Older> = Vec::new();
-    for member in members {
-        let own = entries.iter().filter(|entry| (&entry.host, entry.port) == (&member.host, member.port));
+    for replica in replicas {
+        let own = entries.iter().filter(|entry| (&entry.host, entry.port) == (&replica.host, replica.port));
         let Some(oldest) = own.max_by_key(|entry| (entry.age_s, Reverse(&entry.entry))) else { continue };
         if let Some(known) = found.iter_mut().find(|older| older.entry == oldest.entry) {
-            known.members.push(inventory.name_of(member));
+            known.replicas.push(inventory.name_of(replica));
             known.age_s = known.age_s.max(oldest.age_s);
         } else {
             let (entry, age_s) = (oldest.entry.clone(), oldest.age_s);
-            found.push(Older { entry, age_s, members: vec![inventory.name_of(member)] });
+            found.push(Older { entry, age_s, replicas: vec![inventory.name_of(replica)] });
         }
     }
     found

@@ -1,4 +1,4 @@
-//! The rights of the operator's user: the one list. Admission checks it on every member, a refused read names what it
+//! The rights of the operator's user: the one list. Admission checks it on every replica, a refused read names what it
 //! takes from it, and `publication-operator grants` prints it.
 
 use crate::sql::parse::TableName;
@@ -9,23 +9,16 @@ use strum::{EnumCount, VariantArray};
 /// One right on one kind of object, in the order of the statements that give them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, EnumCount, VariantArray)]
 pub enum Right {
-    /// `CLUSTER`.
     Cluster,
-    /// `SHOW TABLES`.
     ShowTables,
-    /// `SHOW DICTIONARIES`.
     ShowDictionaries,
-    /// `SHOW ROW POLICIES`.
     ShowRowPolicies,
-    /// `SHOW USERS`.
     ShowUsers,
-    /// `SHOW ROLES`.
     ShowRoles,
-    /// `REMOTE`.
     Remote,
     /// `SELECT` on the catalogs.
     ReadSystem,
-    /// `TABLE ENGINE` of the facade.
+    /// `TABLE ENGINE` of the control table.
     KeeperMap,
     /// `SELECT` on what is published.
     Select,
@@ -35,14 +28,14 @@ pub enum Right {
     CreateTable,
     /// `DROP TABLE` on what is published.
     DropTable,
-    /// `SELECT` on the facade.
-    FacadeSelect,
-    /// `INSERT` on the facade.
-    FacadeInsert,
-    /// `ALTER UPDATE` on the facade.
-    FacadeUpdate,
-    /// `CREATE TABLE` on the facade.
-    FacadeCreate,
+    /// `SELECT` on the control table.
+    ControlTableSelect,
+    /// `INSERT` on the control table.
+    ControlTableInsert,
+    /// `ALTER UPDATE` on the control table.
+    ControlTableUpdate,
+    /// `CREATE TABLE` on the control table.
+    ControlTableCreate,
 }
 
 /// What a right is held on.
@@ -50,15 +43,13 @@ pub enum Right {
 pub enum Object {
     /// `*.*`: a part of it is not enough.
     Everything,
-    /// `system.*`.
     System,
-    /// The table engine of the facade.
+    /// The table engine of the control table.
     Engine,
     /// Target, candidate and retired names. Single-use names end in what nobody knows beforehand, and 24.8 has no
     /// grants on prefixes of names: hence the whole database.
     Published,
-    /// The facade's table.
-    Facade,
+    ControlTable,
 }
 
 /// How it is known that a right is missing.
@@ -66,13 +57,12 @@ pub enum Object {
 pub enum Told {
     /// By `system.grants`, before anything is written.
     InGrants,
-    /// By the refusal of a read, which every member is asked at each admission, or of the facade's CREATE. Whether it
+    /// By the refusal of a read, which every replica is asked at each admission, or of the control table's CREATE. Whether it
     /// is needed at all is a setting of the server that no catalog shows; nothing is hidden without it.
     ByRefusal,
 }
 
 impl Right {
-    /// Every one.
     pub const ALL: [Self; Self::COUNT] = *Self::VARIANTS.first_chunk().expect("COUNT variants");
 
     /// As ClickHouse spells it.
@@ -86,15 +76,14 @@ impl Right {
             Self::ShowRoles => "SHOW ROLES",
             Self::Remote => "REMOTE",
             Self::KeeperMap => "TABLE ENGINE",
-            Self::ReadSystem | Self::Select | Self::FacadeSelect => "SELECT",
-            Self::Insert | Self::FacadeInsert => "INSERT",
-            Self::CreateTable | Self::FacadeCreate => "CREATE TABLE",
+            Self::ReadSystem | Self::Select | Self::ControlTableSelect => "SELECT",
+            Self::Insert | Self::ControlTableInsert => "INSERT",
+            Self::CreateTable | Self::ControlTableCreate => "CREATE TABLE",
             Self::DropTable => "DROP TABLE",
-            Self::FacadeUpdate => "ALTER UPDATE",
+            Self::ControlTableUpdate => "ALTER UPDATE",
         }
     }
 
-    /// Where.
     pub fn on(self) -> Object {
         match self {
             Self::Cluster
@@ -107,13 +96,13 @@ impl Right {
             Self::ReadSystem => Object::System,
             Self::KeeperMap => Object::Engine,
             Self::Select | Self::Insert | Self::CreateTable | Self::DropTable => Object::Published,
-            Self::FacadeSelect | Self::FacadeInsert | Self::FacadeUpdate | Self::FacadeCreate => {
-                Object::Facade
-            }
+            Self::ControlTableSelect
+            | Self::ControlTableInsert
+            | Self::ControlTableUpdate
+            | Self::ControlTableCreate => Object::ControlTable,
         }
     }
 
-    /// See [`Told`].
     pub fn told(self) -> Told {
         match self {
             Self::ShowRowPolicies
@@ -133,17 +122,16 @@ impl Right {
             Self::ShowTables | Self::ShowDictionaries | Self::ShowRowPolicies => Rule::B9.id(),
             Self::ShowUsers | Self::ShowRoles => Rule::B4.id(),
             Self::Remote | Self::ReadSystem => Rule::B2.id(),
-            Self::KeeperMap | Self::FacadeCreate => Rule::B6.id(),
+            Self::KeeperMap | Self::ControlTableCreate => Rule::B6.id(),
             Self::Select => Rule::B8.id(),
             Self::Insert | Self::CreateTable => Rule::D2.id(),
             Self::DropTable => Rule::G3.id(),
-            Self::FacadeSelect => Rule::C1.id(),
-            Self::FacadeInsert => Rule::C2.id(),
-            Self::FacadeUpdate => Rule::C3.id(),
+            Self::ControlTableSelect => Rule::C1.id(),
+            Self::ControlTableInsert => Rule::C2.id(),
+            Self::ControlTableUpdate => Rule::C3.id(),
         }
     }
 
-    /// What it is for.
     pub fn why(self) -> &'static str {
         match self {
             Self::Cluster => {
@@ -175,10 +163,10 @@ impl Right {
             Self::DropTable => {
                 "EXCHANGE and RENAME need it on the source table; the operator drops the old table"
             }
-            Self::FacadeSelect => "the operator reads Keeper records",
-            Self::FacadeInsert => "the operator creates a target's Keeper record",
-            Self::FacadeUpdate => "the operator updates Keeper records by compare-and-swap",
-            Self::FacadeCreate => {
+            Self::ControlTableSelect => "the operator reads Keeper records",
+            Self::ControlTableInsert => "the operator creates a target's Keeper record",
+            Self::ControlTableUpdate => "the operator updates Keeper records by compare-and-swap",
+            Self::ControlTableCreate => {
                 "the operator creates the control table, and repeats that statement to test ON CLUSTER DDL"
             }
         }
@@ -188,10 +176,20 @@ impl Right {
 /// Databases that a platform lets be published.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DatabaseScope {
-    /// This one.
     Name(String),
     /// All whose names begin so.
     Prefix(String),
+}
+
+impl DatabaseScope {
+    /// Gives the text after `ON` in a GRANT, and whether it is a prefix, which 24.8 does not know.
+    pub fn as_object(&self) -> (String, bool) {
+        match self {
+            Self::Name(name) => (format!("{}.*", identifier(name)), false),
+            Self::Prefix(prefix) if prefix.is_empty() => ("*.*".to_owned(), false),
+            Self::Prefix(prefix) => (format!("{}*.*", identifier(prefix)), true),
+        }
+    }
 }
 
 /// Whom rights are granted to, and where.
@@ -202,7 +200,7 @@ pub struct Grantee<'a> {
     /// What may be published.
     pub databases: &'a [DatabaseScope],
     /// Where the authority records are.
-    pub facade: &'a TableName,
+    pub control_table: &'a TableName,
 }
 
 /// A statement for the platform to run.
@@ -239,23 +237,15 @@ pub fn statements(rights: &[Right], to: &Grantee<'_>) -> Vec<GrantStatement> {
 }
 
 /// Objects as a GRANT names them.
-pub(crate) fn shown(on: Object, to: &Grantee<'_>) -> Vec<(String, bool)> {
+fn shown(on: Object, to: &Grantee<'_>) -> Vec<(String, bool)> {
     let one = |object: String| vec![(object, false)];
     match on {
         Object::Everything => one("*.*".to_owned()),
         Object::System => one("system.*".to_owned()),
         Object::Engine => one("KeeperMap".to_owned()),
-        Object::Facade => {
-            one(format!("{}.{}", identifier(&to.facade.database), identifier(&to.facade.table)))
+        Object::ControlTable => {
+            one(format!("{}.{}", identifier(&to.control_table.database), identifier(&to.control_table.table)))
         }
-        Object::Published => {
-            let scope = |scope: &DatabaseScope| match scope {
-                DatabaseScope::Name(name) => (format!("{}.*", identifier(name)), false),
-                // A prefix that is empty is everything.
-                DatabaseScope::Prefix(prefix) if prefix.is_empty() => ("*.*".to_owned(), false),
-                DatabaseScope::Prefix(prefix) => (format!("{}*.*", identifier(prefix)), true),
-            };
-            to.databases.iter().map(scope).collect()
-        }
+        Object::Published => to.databases.iter().map(DatabaseScope::as_object).collect(),
     }
 }

@@ -1,8 +1,8 @@
 //! Compares the server settings that decide what a table's definition means, and finds the part of a definition that depends on one.
 //! Servers that differ in such a setting compute other keys, defaults or deadlines for the same row (B-4, Y-1).
 
-use super::MemberFacts;
-use crate::observation::inventory::Member;
+use super::ReplicaFacts;
+use crate::observation::inventory::Replica;
 use crate::sql::data_type::named;
 use crate::sql::lexer::{Token, lex};
 use crate::sql::shape::{Shape, column_clauses, column_name};
@@ -13,7 +13,7 @@ use crate::types::identity::Names;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The engine under which [`MemberFacts::definitions`] has a setting, with its value in place of a CREATE.
+/// The engine under which [`ReplicaFacts::definitions`] has a setting, with its value in place of a CREATE.
 pub const SERVER_SETTING: &str = "ServerSetting";
 
 /// The server's time zone.
@@ -267,21 +267,22 @@ impl Difference {
 /// Blocks a candidate that means different things on the replicas of one of the `groups`. Other servers share no parts, and only warn.
 pub(super) fn findings(
     names: &Names,
-    members: &[(String, &MemberFacts)],
-    groups: &[Vec<&Member>],
+    replicas: &[(String, &ReplicaFacts)],
+    groups: &[Vec<&Replica>],
 ) -> Vec<Finding> {
-    let mut tables = members.iter().flat_map(|(_, facts)| &facts.definitions);
+    let mut tables = replicas.iter().flat_map(|(_, facts)| &facts.definitions);
     let candidate = tables.find(|it| it.name.database == names.database && it.name.table == names.candidate);
-    let among = |is_compared: &dyn Fn(&MemberFacts) -> bool, severity: Severity| {
-        let settings =
-            Vec::from_iter(members.iter().filter(|(_, facts)| is_compared(facts)).map(|(member, facts)| {
+    let among = |is_compared: &dyn Fn(&ReplicaFacts) -> bool, severity: Severity| {
+        let settings = Vec::from_iter(replicas.iter().filter(|(_, facts)| is_compared(facts)).map(
+            |(replica, facts)| {
                 let own = facts.definitions.iter().filter(|it| it.engine == SERVER_SETTING);
                 (
-                    member.as_str(),
+                    replica.as_str(),
                     Settings::from_iter(own.map(|it| (it.name.table.clone(), it.create_query.clone()))),
                 )
-            }));
-        let servers = Vec::from_iter(settings.iter().map(|(member, settings)| (*member, settings)));
+            },
+        ));
+        let servers = Vec::from_iter(settings.iter().map(|(replica, settings)| (*replica, settings)));
         let finding = |difference: &Difference| {
             let part = difference.dependent_part(&candidate?.create_query)?;
             let message = difference.message(&format!("candidate: its {part}"));
@@ -294,7 +295,7 @@ pub(super) fn findings(
         };
         Vec::from_iter(Difference::all(&servers).iter().filter_map(finding))
     };
-    let of_group = |group: &Vec<&Member>| {
+    let of_group = |group: &Vec<&Replica>| {
         among(&|facts| group.iter().any(|it| it.server_uuid == facts.server_uuid), Severity::Block)
     };
     let blocks = Vec::from_iter(groups.iter().flat_map(of_group));

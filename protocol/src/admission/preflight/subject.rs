@@ -1,28 +1,28 @@
-//! What preflight is about: all of it once it is known what would be bound, and as much of it as the members' answers
+//! What preflight is about: all of it once it is known what would be bound, and as much of it as the replicas' answers
 //! show before that, so that a report is whole.
 
 use super::drop_limit::too_large;
 use super::rights::{DatabaseScope, Grantee};
 use super::{
-    Accepted, ENTRY_FORMAT_MIN, MemberFacts, PreflightAnswer, PreflightAsk, below_target, dependents, grants,
-    groups, hidden, old_entries, other_facade, path_taken, server_settings, unread, versions,
+    Accepted, ENTRY_FORMAT_MIN, PreflightAnswer, PreflightAsk, ReplicaFacts, below_target, dependents,
+    grants, groups, hidden, old_entries, other_control_table, path_taken, server_settings, unread, versions,
 };
 use crate::admission::convergence::{allows_empty_shards, empty_shards};
 use crate::admission::layout::{Layout, Side};
 use crate::admission::{Admitted, Terms, inventory};
 use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
-use crate::observation::inventory::{Inventory, Member};
-use crate::observation::members::MembersAnswer;
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::others::Others;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
 use std::cmp::Reverse;
 
-/// Members and names, as far as preflight needs them.
+/// Replicas and names, as far as preflight needs them.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Subject {
-    /// The members.
+    /// The replicas.
     pub inventory: Inventory,
     /// V-4: the rest of the cluster. Their dependents, grants and settings count too.
     others: Others,
@@ -38,7 +38,7 @@ pub struct Subject {
     is_rebuild: bool,
     /// The candidate is a retained table, which was live before.
     is_rollback: bool,
-    /// The target on each member; none = it is not one table on every member.
+    /// The target on each replica; none = it is not one table on every replica.
     target: Option<Vec<GenerationIdentity>>,
     /// The same of the candidate.
     candidate: Option<Vec<GenerationIdentity>>,
@@ -49,7 +49,7 @@ pub struct Subject {
 impl Subject {
     /// Of what would be bound.
     pub fn of(admitted: &Admitted) -> Self {
-        let tables = || admitted.by_member.iter();
+        let tables = || admitted.by_replica.iter();
         Self {
             inventory: admitted.inventory.clone(),
             others: admitted.others.clone(),
@@ -65,22 +65,23 @@ impl Subject {
         }
     }
 
-    /// Of what the members show, admissible or not; none = they do not agree on who they are (B-1, B-2).
-    pub fn seen(names: &Names, declared_internal_replication: bool, answer: &MembersAnswer) -> Option<Self> {
+    /// Of what the replicas show, admissible or not; none = they do not agree on who they are (B-1, B-2).
+    pub fn seen(names: &Names, declared_internal_replication: bool, answer: &ReplicasAnswer) -> Option<Self> {
         let inventory = inventory(&names.cluster, declared_internal_replication, answer).ok()?;
-        let fact = |member: &Member, name: &str| {
-            answer.members.iter().find(|its| its.server_uuid == member.server_uuid)?.tables.get(name)
+        let fact = |replica: &Replica, name: &str| {
+            answer.replicas.iter().find(|its| its.server_uuid == replica.server_uuid)?.tables.get(name)
         };
         // Whether the platform accepts an unreplicated target is for admission to say.
         let lenient = Terms { unreplicated_targets: true, ..Terms::default() };
         let one = |side: Side, name: &str| -> Option<Vec<GenerationIdentity>> {
             let identities =
-                inventory.members.iter().map(|m| fact(m, name)?.identity()).collect::<Option<_>>()?;
+                inventory.replicas.iter().map(|m| fact(m, name)?.identity()).collect::<Option<_>>()?;
             let layout = Layout { side, name, inventory: &inventory, identities };
             layout.faults(&lenient).is_empty().then(|| layout.identities.into_iter().cloned().collect())
         };
-        let bears = |member: &Member| fact(member, &names.target).is_some_and(|it| *it != TableFact::Absent);
-        let replaces = inventory.members.iter().any(bears);
+        let bears =
+            |replica: &Replica| fact(replica, &names.target).is_some_and(|it| *it != TableFact::Absent);
+        let replaces = inventory.replicas.iter().any(bears);
         let (target, candidate) = (one(Side::Target, &names.target), one(Side::Candidate, &names.candidate));
         let empty_shards = empty_shards(&inventory.groups(candidate.iter().flatten()), answer);
         Some(Self {
@@ -111,13 +112,13 @@ impl Subject {
         self
     }
 
-    /// V-4: with the members that were taken out of the answer.
+    /// V-4: with the replicas that were taken out of the answer.
     #[must_use]
     pub fn beside(self, others: Others) -> Self {
         Self { others, ..self }
     }
 
-    /// Every member, also those that do not hold a placed table.
+    /// Every replica, also those that do not hold a placed table.
     pub fn cluster(&self) -> Inventory {
         self.others.whole(&self.inventory)
     }
@@ -134,7 +135,7 @@ impl Subject {
     /// All findings, worst first.
     pub fn judge(&self, names: &Names, accepted: &Accepted, answer: &PreflightAnswer) -> Vec<Finding> {
         let databases = [DatabaseScope::Name(names.database.clone())];
-        let to = Grantee { user: None, databases: &databases, facade: &answer.facade };
+        let to = Grantee { user: None, databases: &databases, control_table: &answer.control_table };
         let cluster = self.cluster();
         let mut findings = unread(&cluster, answer, &to);
         if !findings.is_empty() {
@@ -142,33 +143,33 @@ impl Subject {
             return findings;
         }
         // By replica, not as the answers came: each look says the same of the same facts.
-        let its = |member: &Member| answer.members.iter().find(|f| f.server_uuid == member.server_uuid);
-        let facts_of = |inventory: &Inventory| -> Vec<(String, &MemberFacts)> {
-            inventory.members.iter().filter_map(|m| Some((cluster.name_of(m), its(m)?))).collect()
+        let its = |replica: &Replica| answer.replicas.iter().find(|f| f.server_uuid == replica.server_uuid);
+        let facts_of = |inventory: &Inventory| -> Vec<(String, &ReplicaFacts)> {
+            inventory.replicas.iter().filter_map(|m| Some((cluster.name_of(m), its(m)?))).collect()
         };
-        let (members, holders) = (facts_of(&cluster), facts_of(&self.inventory));
-        findings.extend(hidden::findings(&members));
-        findings.extend(dependents::findings(names, &accepted.dependents, &members, self.is_rebuild));
+        let (servers, holders) = (facts_of(&cluster), facts_of(&self.inventory));
+        findings.extend(hidden::findings(&servers));
+        findings.extend(dependents::findings(names, &accepted.dependents, &servers, self.is_rebuild));
         let dropped = if self.partial { &names.candidate } else { &names.target };
         let dropping = Names { target: dropped.clone(), ..names.clone() };
-        for (member, facts) in &members {
-            findings.extend(grants::missing(names, self, &to, facts, member));
+        for (replica, facts) in &servers {
+            findings.extend(grants::missing(names, self, &to, facts, replica));
             if self.candidate.is_some() {
-                findings.extend(path_taken(names, facts, member));
+                findings.extend(path_taken(names, facts, replica));
             }
-            findings.extend(other_facade(facts, &answer.facade, member));
+            findings.extend(other_control_table(facts, &answer.control_table, replica));
             if facts.limits.entry_format.is_some_and(|version| version < ENTRY_FORMAT_MIN) {
-                findings.push(old_entries(member));
+                findings.push(old_entries(replica));
             }
             if self.replaces {
-                findings.extend(below_target(&dropping, facts, member));
+                findings.extend(below_target(&dropping, facts, replica));
             }
             if self.replaces && !self.partial && !self.retains {
-                findings.extend(too_large(names, facts, member));
+                findings.extend(too_large(names, facts, replica));
             }
             if self.partial {
                 let replicated = self.candidate.iter().flatten().any(GenerationIdentity::is_replicated);
-                findings.extend(grants::missing_for_partitions(names, replicated, &facts.grants, member));
+                findings.extend(grants::missing_for_partitions(names, replicated, &facts.grants, replica));
             }
         }
         let tables = [
@@ -181,7 +182,7 @@ impl Subject {
         }
         let emptied = |shard: &u32| groups::emptied(names, *shard, &self.inventory, &holders);
         findings.extend(self.empty_shards.iter().filter_map(emptied));
-        findings.extend(versions::findings(&members, &accepted.untested_versions));
+        findings.extend(versions::findings(&servers, &accepted.untested_versions));
         // The survey of a rebuild has compared these settings, and a rollback only brings back what was there.
         let is_new_table = !self.is_rebuild && !self.is_rollback;
         let replicas = self.inventory.groups(self.candidate.iter().flatten().filter(|_| is_new_table));

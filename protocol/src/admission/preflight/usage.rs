@@ -3,6 +3,7 @@
 use super::Definition;
 use super::columns::{Column, column};
 use super::merge::Pattern;
+use crate::sql::engine::EngineName;
 use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
 use crate::sql::walk::{
     Brackets, depths, name, name_or_text, parenthesised, split_list, split_parenthesised,
@@ -33,9 +34,9 @@ impl<'a> Usage<'a> {
         let (list, body) = split_parenthesised(rest).unwrap_or((&[], rest));
         let declared = split_list(list).into_iter().filter_map(column).collect();
         let mut body = body.to_vec();
-        if of.engine.ends_with("View") {
+        if of.engine.is_view() {
             body.drain(..body.iter().position(|token| token.is_word("AS")).unwrap_or_default());
-        } else if of.engine == "Dictionary" {
+        } else if of.engine.is_dictionary() {
             let texts = ["QUERY", "WHERE", "INVALIDATE_QUERY"].map(|key| argument(&body, key).map(tokenize));
             for inside in texts.into_iter().flatten() {
                 body.extend(inside?);
@@ -52,7 +53,7 @@ impl<'a> Usage<'a> {
     pub(super) fn reads(&self, table: &TableName) -> bool {
         mentions(&self.body, table)
             || self.patterns().iter().any(|pattern| pattern.matches(table))
-            || (self.of.engine == "Dictionary" && self.is_source(table))
+            || (self.of.engine.is_dictionary() && self.is_source(table))
     }
 
     /// Whether it passes this name to `dictGet` or `dictionary`.
@@ -82,8 +83,8 @@ impl<'a> Usage<'a> {
     pub(super) fn selection(&self) -> Selection {
         let declared = || self.declared.iter().filter(|its| its.stored).map(|its| its.name.clone());
         let mut selection = Selection::default();
-        let is_dictionary = self.of.engine == "Dictionary";
-        if self.of.engine.ends_with("View") || (is_dictionary && argument(&self.body, "QUERY").is_some()) {
+        let is_dictionary = self.of.engine.is_dictionary();
+        if self.of.engine.is_view() || (is_dictionary && argument(&self.body, "QUERY").is_some()) {
             selection.named = names_in(&self.body);
         } else {
             selection.named.extend(declared());

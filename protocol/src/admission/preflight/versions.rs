@@ -1,7 +1,7 @@
-//! B-4: server versions. Judged by the probe of a cluster, and again at each admission: a member may have been
+//! B-4: server versions. Judged by the probe of a cluster, and again at each admission: a replica may have been
 //! upgraded, or replaced, since.
 
-use super::MemberFacts;
+use super::ReplicaFacts;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -26,17 +26,17 @@ fn is_accepted(version: &str, accepted: &BTreeSet<String>) -> bool {
 }
 
 /// A version that is too old or unreadable blocks. A newer one only warns: what it must have is asked of the server itself.
-pub fn untested(version: &str, member: &str, accepted: &BTreeSet<String>) -> Option<Finding> {
+pub fn untested(version: &str, replica: &str, accepted: &BTreeSet<String>) -> Option<Finding> {
     let (line, [oldest, newest]) = (line(version), TESTED);
     if line.is_some_and(|line| (oldest..=newest).contains(&line)) || is_accepted(version, accepted) {
         return None;
     }
     if line > Some(newest) {
-        let message = format!("server version {version} on {member} is newer than the tested ones");
+        let message = format!("server version {version} on {replica} is newer than the tested ones");
         return Some(Rule::B4.warns(ErrorCode::CapabilityMissing, message).remedied(NEWER));
     }
     let message = format!(
-        "server version {version} on {member} was not tested; to use it anyway, add it to accept.untestedVersions"
+        "server version {version} on {replica} was not tested; to use it anyway, add it to accept.untestedVersions"
     );
     Some(Rule::B4.blocks(ErrorCode::CapabilityMissing, message))
 }
@@ -47,17 +47,17 @@ pub fn mixed<'a>(servers: impl IntoIterator<Item = (&'a str, &'a str)>) -> Optio
     let versions: BTreeSet<&str> = servers.iter().map(|(_, version)| *version).collect();
     (versions.len() > 1).then(|| {
         let each: Vec<String> =
-            servers.iter().map(|(member, version)| format!("{version} on {member}")).collect();
+            servers.iter().map(|(replica, version)| format!("{version} on {replica}")).collect();
         let message = format!("server versions differ: {}", each.join(", "));
         Rule::B4.warns(ErrorCode::CapabilityMissing, message).remedied(crate::types::remedies::VERSIONS)
     })
 }
 
-/// Of the members of an admission.
-pub(super) fn findings(members: &[(String, &MemberFacts)], accepted: &BTreeSet<String>) -> Vec<Finding> {
-    let each = members.iter().map(|(member, facts)| (member.as_str(), facts.server_version.as_str()));
+/// Of the replicas of an admission.
+pub(super) fn findings(replicas: &[(String, &ReplicaFacts)], accepted: &BTreeSet<String>) -> Vec<Finding> {
+    let each = replicas.iter().map(|(replica, facts)| (replica.as_str(), facts.server_version.as_str()));
     each.clone()
-        .filter_map(|(member, version)| untested(version, member, accepted))
+        .filter_map(|(replica, version)| untested(version, replica, accepted))
         .chain(mixed(each))
         .collect()
 }

@@ -90,13 +90,13 @@ impl Survey {
 
     /// Returns whether the result is older than the rows of a live table.
     fn judge(&self, all: &mut Assessment, link: Link<'_>, it: Resolved, measured: Option<&Measured>) -> bool {
-        let Some((scan, server)) = it.scan.map(Box::new).zip(self.inventory.members.first()) else {
+        let Some((scan, server)) = it.scan.map(Box::new).zip(self.inventory.replicas.first()) else {
             all.add(link, None, 0, between(link));
             return false;
         };
         let attempt = attempt(it.binding, measured);
-        let (server, member) = (server.server_uuid.clone(), self.inventory.name_of(server));
-        let query = Query { server, member, scan: Scan::Orphans(scan) };
+        let (server, replica) = (server.server_uuid.clone(), self.inventory.name_of(server));
+        let query = Query { server, replica, scan: Scan::Orphans(scan) };
         let rows = it.child_rows.filter(|_| !attempt.busy);
         let found = match (it.filtered, it.lagging, attempt.measurement) {
             (Some(table), ..) => {

@@ -112,7 +112,6 @@ impl Survey {
         Ok(())
     }
 
-    /// The answer to [`Read::Contents`].
     pub(crate) fn contents_read(&mut self, answer: ContentAnswer) {
         if let Some(Read::Contents(ask)) = self.next() {
             self.contents.insert(TableName { database: ask.database, table: ask.table }, answer);

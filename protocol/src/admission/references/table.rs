@@ -1,10 +1,11 @@
-//! One table that an orphan scan reads, as all members show it.
+//! One table that an orphan scan reads, as all replicas show it.
 
 use super::shown;
-use crate::admission::checks::{ContentAnswer, Keys, MemberContent, Source};
+use crate::admission::checks::{ContentAnswer, Keys, ReplicaContent, Source};
 use crate::observation::failure::ReadFailure;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::unread::read_failures;
+use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Canonical;
 use crate::types::code::ErrorCode;
@@ -13,23 +14,23 @@ use crate::types::rule::Rule;
 
 /// Why a table cannot be scanned.
 pub(super) enum Unusable {
-    /// Not every member answered.
+    /// Not every replica answered.
     Unread(Finding),
     /// Somebody must change the table or the reference.
     Wrong(String),
 }
 
-/// A table that every member has.
+/// A table that every replica has.
 pub(super) struct Table<'a> {
     pub(super) name: TableName,
-    /// Speaks for all members about the table's definition.
-    pub(super) first: &'a MemberContent,
-    /// P-1: its replica groups, which are the shards or one group of all members.
-    groups: Vec<Vec<&'a MemberContent>>,
+    /// Speaks for all replicas about the table's definition.
+    pub(super) first: &'a ReplicaContent,
+    /// P-1: its replica groups, which are the shards or one group of all replicas.
+    groups: Vec<Vec<&'a ReplicaContent>>,
 }
 
 impl<'a> Table<'a> {
-    /// None if no member has it.
+    /// None if no replica has it.
     pub(super) fn of(
         name: TableName,
         inventory: &Inventory,
@@ -46,13 +47,13 @@ impl<'a> Table<'a> {
                 message,
             )));
         }
-        if answer.members.is_empty() && absent.len() >= inventory.members.len() {
+        if answer.replicas.is_empty() && absent.len() >= inventory.replicas.len() {
             return Ok(None);
         }
         let wrong = |why: &str| Unusable::Wrong(format!("{} {why}", shown(&name)));
-        let content = |member: &Member| {
-            let found = answer.members.iter().find(|(server, _)| *server == member.server_uuid);
-            let who = inventory.name_of(member);
+        let content = |replica: &Replica| {
+            let found = answer.replicas.iter().find(|(server, _)| *server == replica.server_uuid);
+            let who = inventory.name_of(replica);
             match found {
                 Some((_, content)) => Ok(content),
                 None if !absent.is_empty() => {
@@ -65,17 +66,17 @@ impl<'a> Table<'a> {
             }
         };
         let shards = inventory.shards().into_iter().map(|shard| shard.into_iter().map(content).collect());
-        let shards: Vec<Vec<&MemberContent>> = shards.collect::<Result<_, _>>()?;
+        let shards: Vec<Vec<&ReplicaContent>> = shards.collect::<Result<_, _>>()?;
         let all = shards.concat();
         let Some(first) = all.first().copied() else { return Ok(None) };
-        if let Some(other) = all.iter().find(|content| !content.table.engine.ends_with("MergeTree")) {
+        if let Some(other) = all.iter().find(|content| !content.table.engine.is_merge_tree()) {
             let engine = &other.table.engine;
             return Err(wrong(&format!(
                 "has the engine {engine}; name the MergeTree table that has the rows"
             )));
         }
-        let is_group = |members: &Vec<&MemberContent>| {
-            members
+        let is_group = |replicas: &Vec<&ReplicaContent>| {
+            replicas
                 .windows(2)
                 .all(|two| !two[0].keeper_path.is_empty() && two[0].keeper_path == two[1].keeper_path)
         };
@@ -88,7 +89,7 @@ impl<'a> Table<'a> {
 
     /// Whether any replica of a group can speak for it.
     pub(super) fn is_converged(&self) -> bool {
-        let agree = |two: &[&MemberContent]| two[0].content_version() == two[1].content_version();
+        let agree = |two: &[&ReplicaContent]| two[0].content_version() == two[1].content_version();
         self.groups.iter().all(|group| group.windows(2).all(agree))
     }
 

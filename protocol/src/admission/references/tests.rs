@@ -11,7 +11,7 @@ use crate::types::code::ErrorCode;
 use crate::types::server_error::NETWORK_ERROR;
 use std::collections::BTreeMap;
 
-/// A publication on two members. Every table has 10 rows, unless a test says otherwise.
+/// A publication on two replicas. Every table has 10 rows, unless a test says otherwise.
 struct Bed {
     target: &'static str,
     terms: Terms,
@@ -31,7 +31,7 @@ fn others(count: usize) -> Vec<TableName> {
 
 fn dropped() -> ContentAnswer {
     let failures = ["h1", "h2"].map(|host| (host.to_owned(), ReadFailure::NoTable)).into();
-    ContentAnswer { members: Vec::new(), failures }
+    ContentAnswer { replicas: Vec::new(), failures }
 }
 
 impl Bed {
@@ -73,10 +73,10 @@ impl Bed {
         self
     }
 
-    /// Each member is a shard, and `customers` has other rows on each.
+    /// Each replica is a shard, and `customers` has other rows on each.
     fn sharded(self) -> Self {
         let mut customers = answer(|_| {});
-        customers.members[1].1.keeper_path = "/b".into();
+        customers.replicas[1].1.keeper_path = "/b".into();
         Self { shards: [1, 2], ..self }.with("customers", customers)
     }
 
@@ -196,15 +196,15 @@ fn no_scan_starts_unless_every_replica_shows_the_same_whole_parent() {
         change(&mut answer);
         answer
     };
-    let mut on_one = changed(|it| it.members.truncate(1));
+    let mut on_one = changed(|it| it.replicas.truncate(1));
     on_one.failures.push(("h2".into(), ReadFailure::NoTable));
     for (parent, result, words) in [
         (dropped(), Failed, "the table db.customers does not exist"),
         (on_one, Failed, "does not exist on h2"),
         (ContentAnswer::default(), NotRun, "returned no information"),
-        (changed(|it| it.members.truncate(1)), NotRun, "h2:9000 (replica 2) returned no information"),
-        (changed(|it| it.members[1].1.keeper_path = "/b".into()), Failed, "is not replicated"),
-        (changed(|it| it.members[1].1.version = "older".into()), NotRun, "do not have the same parts yet"),
+        (changed(|it| it.replicas.truncate(1)), NotRun, "h2:9000 (replica 2) returned no information"),
+        (changed(|it| it.replicas[1].1.keeper_path = "/b".into()), Failed, "is not replicated"),
+        (changed(|it| it.replicas[1].1.version = "older".into()), NotRun, "do not have the same parts yet"),
         (answer(|it| it.rows_in_parts = 11), NotRun, "a row policy hides rows of db.customers"),
         (answer(|it| it.table.columns[0].default_kind = "ALIAS".into()), Failed, "is not stored"),
     ] {
@@ -219,7 +219,7 @@ fn no_scan_starts_unless_every_replica_shows_the_same_whole_parent() {
 #[test]
 fn a_live_parent_that_cannot_be_read_is_waited_for() {
     let silent =
-        ContentAnswer { members: Vec::new(), failures: vec![("h1".into(), ReadFailure::Unavailable)] };
+        ContentAnswer { replicas: Vec::new(), failures: vec![("h1".into(), ReadFailure::Unavailable)] };
     let bed = Bed::parent(&[name("orders")]).with("customers", silent);
     bed.gives(NotRun, "reading db.customers");
     assert_eq!(bed.assess().findings[0].code, ErrorCode::EndpointUnavailable);

@@ -8,12 +8,12 @@ mod tables;
 use super::samples::*;
 use super::{Admitted, Terms, admit};
 use crate::observation::failure::ReadFailure;
-use crate::observation::members::MembersAnswer;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
-fn admitted(answer: &MembersAnswer) -> Result<Admitted, Vec<Finding>> {
+fn admitted(answer: &ReplicasAnswer) -> Result<Admitted, Vec<Finding>> {
     admit(&names(), ANY_ROWS, false, &Terms::default(), answer)
 }
 

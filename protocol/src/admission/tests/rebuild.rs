@@ -1,5 +1,5 @@
 use super::*;
-use crate::admission::preflight::{Definition, Limits, MemberFacts, PreflightAnswer};
+use crate::admission::preflight::{Definition, Limits, PreflightAnswer, ReplicaFacts};
 use crate::admission::rebuild::{marked, still_sealed, unchanged};
 use crate::authority::read::AuthorityRead;
 use crate::observation::rebuild::{Both, Server, Table, TableSnapshot};
@@ -142,7 +142,7 @@ fn only_a_mark_on_the_candidate_itself_refuses_it() {
                 paused(table).engine_full
             ),
         };
-        let member = MemberFacts {
+        let replica = ReplicaFacts {
             server_uuid: server(1),
             server_version: "25.8".into(),
             definitions: vec![definition],
@@ -155,9 +155,13 @@ fn only_a_mark_on_the_candidate_itself_refuses_it() {
             replicas: Vec::new(),
             limits: Limits::default(),
         };
-        let facade = table_name("publication_authority");
-        let facts =
-            PreflightAnswer { members: vec![member], failures: Vec::new(), facade, backlog: Vec::new() };
+        let control_table = table_name("publication_authority");
+        let facts = PreflightAnswer {
+            replicas: vec![replica],
+            failures: Vec::new(),
+            control_table,
+            backlog: Vec::new(),
+        };
         assert_eq!(marked(&names(), &facts).is_some(), is_refused, "{database}.{table}");
     }
 }

@@ -1,11 +1,11 @@
 use super::*;
-use crate::admission::activity::{ActivityAnswer, MemberActivity};
+use crate::admission::activity::{ActivityAnswer, ReplicaActivity};
 use crate::admission::leftover::Leftover;
 use crate::admission::placed::in_force;
 use crate::admission::retention::{check_undivided, forgotten, is_below, restored};
 use crate::admission::writes::Protected;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Retained, Retention, Slot};
+use crate::record::{Retained, Retention, StoredRecord};
 use crate::types::identity::Names;
 use crate::types::limits::RETAINED_MAX;
 use crate::types::phase::Phase;
@@ -82,10 +82,10 @@ fn a_retired_table_is_forgotten_unless_it_is_retained_or_an_operation_may_be_usi
 // proves: V-4
 #[test]
 fn a_rollback_goes_by_a_placement_only_if_its_own_generation_was_placed() {
-    let mut slot = Slot { record: prepared(2), version: 0 };
-    slot.record.extension.retained = vec![Retained { placed: true, ..retained(1) }, retained(2)];
-    assert!(in_force(Some(&slot), Some(digest(1))).is_some());
-    assert!(in_force(Some(&slot), Some(digest(2))).is_none());
+    let mut stored = StoredRecord { record: prepared(2), version: 0 };
+    stored.record.extension.retained = vec![Retained { placed: true, ..retained(1) }, retained(2)];
+    assert!(in_force(Some(&stored), Some(digest(1))).is_some());
+    assert!(in_force(Some(&stored), Some(digest(2))).is_none());
 }
 
 // proves: X-6
@@ -125,9 +125,10 @@ fn a_table_that_no_object_names_is_pruned_after_an_hour_unless_it_may_be_an_ordi
 #[test]
 fn a_leftover_with_a_writer_is_kept_and_one_that_cannot_be_read_is_waited_for() {
     let judged = |answer: &ActivityAnswer| leftover(CANDIDATE, 3_600).check_idle(&inventory(1), answer);
-    let mut answer = ActivityAnswer { members: vec![MemberActivity::idle(server(1))], failures: Vec::new() };
+    let mut answer =
+        ActivityAnswer { replicas: vec![ReplicaActivity::idle(server(1))], failures: Vec::new() };
     assert_eq!(judged(&answer), Ok(()));
-    answer.members[0].just_written.push(table_name(CANDIDATE));
+    answer.replicas[0].just_written.push(table_name(CANDIDATE));
     assert!(judged(&answer).unwrap_err().is_about(Rule::R8));
     answer.failures = failures(1);
     assert_eq!(judged(&answer).err(), crate::admission::read_failures(&answer.failures));

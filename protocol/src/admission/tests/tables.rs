@@ -8,7 +8,7 @@ use crate::admission::{is_behind, unsuitable_database};
 use crate::observation::database::LAZY_TABLES;
 use crate::observation::generation::TableFact;
 use crate::observation::others::Others;
-use crate::record::MemberTables;
+use crate::record::ReplicaTables;
 use crate::types::cause::FindingCause;
 use crate::types::identity::RowExpectation;
 use crate::types::remedies;
@@ -35,8 +35,8 @@ fn written(table: u32, transaction: i64) -> LastWrite {
     }
 }
 
-fn replacing(old: u32, new: u32) -> [MemberTables; 1] {
-    [MemberTables { predecessor: Some(generation(old)), desired: generation(new) }]
+fn replacing(old: u32, new: u32) -> [ReplicaTables; 1] {
+    [ReplicaTables { predecessor: Some(generation(old)), desired: generation(new) }]
 }
 
 // proves: X-5
@@ -85,9 +85,9 @@ fn a_rollback_over_a_rebuild_goes_ahead_only_while_the_table_is_as_that_rebuild_
 #[test]
 fn a_plain_candidate_on_several_replicas_is_refused_and_not_waited_for() {
     let mut answer = admissible(2);
-    for (at, member) in (1..).zip(&mut answer.members) {
-        member.tables.insert(CANDIDATE.into(), fact(plain(NEW), at));
-        member.health = None;
+    for (at, replica) in (1..).zip(&mut answer.replicas) {
+        replica.tables.insert(CANDIDATE.into(), fact(plain(NEW), at));
+        replica.health = None;
     }
     let findings = admitted(&answer).unwrap_err();
     assert!(findings.iter().all(|it| it.code == ErrorCode::CandidateInvalid), "{findings:?}");
@@ -105,7 +105,7 @@ fn only_a_candidate_that_has_not_converged_is_behind() {
 #[test]
 fn an_empty_table_of_one_shard_has_no_empty_shard() {
     let mut answer = admissible(2);
-    answer.members.iter_mut().for_each(|its| its.count = Some(0));
+    answer.replicas.iter_mut().for_each(|its| its.count = Some(0));
     assert!(admitted(&answer).unwrap().empty_shards.is_empty());
 }
 
@@ -113,7 +113,7 @@ fn an_empty_table_of_one_shard_has_no_empty_shard() {
 #[test]
 fn the_rows_of_one_shard_are_judged_even_while_a_replica_lacks_the_candidate() {
     let mut answer = admissible(2);
-    let lacking = &mut answer.members[1];
+    let lacking = &mut answer.replicas[1];
     lacking.tables.insert(CANDIDATE.into(), TableFact::Absent);
     (lacking.health, lacking.count) = (None, None);
     let findings = admit(&names(), RowExpectation::Exact(11), false, &Terms::default(), &answer).unwrap_err();
@@ -124,17 +124,17 @@ fn the_rows_of_one_shard_are_judged_even_while_a_replica_lacks_the_candidate() {
 #[test]
 fn a_difference_between_two_shards_is_described_without_those_of_a_third() {
     let mut answer = admissible(3);
-    for (at, member) in (1..).zip(&mut answer.members) {
-        member.view.iter_mut().for_each(|row| (row.shard, row.replica) = (row.replica, 1));
-        member.health = Some(healthy(1));
+    for (at, replica) in (1..).zip(&mut answer.replicas) {
+        replica.view.iter_mut().for_each(|row| (row.shard, row.replica) = (row.replica, 1));
+        replica.health = Some(healthy(1));
         let mut candidate = generation(20 + at);
         match at {
             2 => candidate.schema_digest = digest(9),
             3 => candidate.engine_digest = digest(9),
             _ => {}
         }
-        member.tables.insert(TARGET.into(), fact(generation(10 + at), at));
-        member.tables.insert(CANDIDATE.into(), fact(candidate, at));
+        replica.tables.insert(TARGET.into(), fact(generation(10 + at), at));
+        replica.tables.insert(CANDIDATE.into(), fact(candidate, at));
     }
     let message = &admitted(&answer).unwrap_err()[0].message;
     assert!(message.contains("its columns") && !message.contains("engine_full"), "{message}");
@@ -152,7 +152,7 @@ fn a_database_that_loads_its_tables_lazily_has_a_remedy_of_its_own() {
 #[test]
 fn the_last_check_accepts_another_row_count_within_the_range_if_no_shard_is_empty() {
     let mut answer = admissible(2);
-    answer.members.iter_mut().for_each(|its| its.count = Some(11));
+    answer.replicas.iter_mut().for_each(|its| its.count = Some(11));
     assert_eq!(revalidate(&prepared(2), false, &Terms::default(), &answer), Revalidation::Holds);
 }
 
@@ -161,8 +161,8 @@ fn the_last_check_accepts_another_row_count_within_the_range_if_no_shard_is_empt
 fn a_repair_does_not_ask_again_whether_a_plain_target_may_go() {
     let (mut record, mut answer) = (prepared(2), admissible(2));
     record.payload.predecessor = Some(plain(OLD));
-    for (at, member) in (1..).zip(&mut answer.members) {
-        member.tables.insert(TARGET.into(), fact(plain(OLD), at));
+    for (at, replica) in (1..).zip(&mut answer.replicas) {
+        replica.tables.insert(TARGET.into(), fact(plain(OLD), at));
     }
     assert_ne!(revalidate(&record, false, &Terms::default(), &answer), Revalidation::Holds);
     assert_eq!(new_table::judge(&record, false, &Terms::default(), &answer), Revalidation::Holds);
@@ -184,7 +184,7 @@ fn members_are_read_together_only_if_both_of_their_names_are_the_same() {
 fn a_placement_needs_a_holder_in_every_shard() {
     let mut cluster = inventory(3);
     assert_eq!(shard_without_holder(TARGET, &cluster, &inventory(2)), None);
-    cluster.members[2].shard = 2;
+    cluster.replicas[2].shard = 2;
     assert!(shard_without_holder(TARGET, &cluster, &inventory(2)).unwrap().message.ends_with("shard 2"));
 }
 
@@ -194,7 +194,7 @@ fn a_table_that_appears_on_a_member_without_a_copy_stops_the_dispatch() {
     let others = Others::of(&inventory(3), |it| *it != server(3));
     for absent in [&[TARGET][..], &[CANDIDATE], &[TARGET, CANDIDATE]] {
         let mut answer = admissible(3);
-        answer.members[2].tables.extend(absent.iter().map(|name| ((*name).to_owned(), TableFact::Absent)));
+        answer.replicas[2].tables.extend(absent.iter().map(|name| ((*name).to_owned(), TableFact::Absent)));
         assert_eq!(appeared(&names(), &others, &inventory(2), &answer).is_some(), absent.len() == 1);
     }
 }
@@ -204,7 +204,7 @@ fn a_table_that_appears_on_a_member_without_a_copy_stops_the_dispatch() {
 fn an_extra_replica_of_the_candidate_is_no_obstacle_if_a_surplus_copy_will_be_reclaimed() {
     let invalid = Rule::B7.blocks(ErrorCode::CandidateInvalid, "candidate: one replica too many");
     let extra = invalid.clone().because(FindingCause::ExtraReplica);
-    let located = Located { surplus: vec![member(3)], ..Located::default() };
+    let located = Located { surplus: vec![replica(3)], ..Located::default() };
     assert!(located.resolves(&extra));
     assert!(!located.resolves(&invalid));
     assert!(!Located::default().resolves(&extra));
@@ -216,7 +216,7 @@ fn the_inner_table_of_a_view_is_no_target_of_a_swap() {
     for (target, is_refused) in [(".inner_id.7", true), (".inner.v", true), (".inner_join", false)] {
         let names = crate::types::identity::Names { target: target.into(), ..names() };
         let mut answer = admissible(1);
-        let tables = &mut answer.members[0].tables;
+        let tables = &mut answer.replicas[0].tables;
         tables.insert(target.into(), tables[TARGET].clone());
         let found = admit(&names, ANY_ROWS, false, &Terms::default(), &answer).err();
         assert_eq!(

@@ -1,4 +1,4 @@
-//! B-6: what the DDL queue tells of the statements that were to create a facade, whichever process sent them.
+//! B-6: what the DDL queue tells of the statements that were to create a control table, whichever process sent them.
 
 use crate::observation::inventory::Inventory;
 use crate::observation::queue::{HostResult, QueueRow, host_result};
@@ -9,7 +9,7 @@ use crate::types::identity::{Action, CorrelationToken, RootId, TOKEN_PREFIX};
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
-/// The operation that the tokens of a facade's CREATE carry: one for each root.
+/// The operation that the tokens of a control table's CREATE carry: one for each root.
 pub fn bootstrap_operation(root: RootId) -> Digest {
     Canonical::new("bootstrap/v1").text(&root.to_string()).digest()
 }
@@ -17,7 +17,7 @@ pub fn bootstrap_operation(root: RootId) -> Digest {
 /// What became of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Bootstraps {
-    /// The queue shows none, or the last one is done on every member.
+    /// The queue shows none, or the last one is done on every replica.
     Over,
     /// One may still run on these: nothing is sent beside it.
     Open(Vec<String>),
@@ -25,24 +25,24 @@ pub enum Bootstraps {
     Failed(Finding),
 }
 
-/// Reads them from the rows of our entries. Only members count: a host that is gone never finishes anything.
+/// Reads them from the rows of our entries. Only replicas count: a host that is gone never finishes anything.
 pub fn bootstraps(root: RootId, rows: &[QueueRow], inventory: &Inventory) -> Bootstraps {
     let prefix = prefix(root);
     let mut open = BTreeSet::new();
     let mut done: Vec<(&str, String, u32)> = Vec::new();
     for row in rows.iter().filter(|row| row.token.starts_with(&prefix)) {
-        let member = match (&row.host, row.port) {
+        let replica = match (&row.host, row.port) {
             (Some(host), Some(port)) => match inventory.by_endpoint(host, port) {
-                Some(member) => inventory.name_of(member),
+                Some(replica) => inventory.name_of(replica),
                 None => continue,
             },
             _ => "a host that the queue does not name".to_owned(),
         };
         match host_result(row.status.as_deref(), row.exception_code, row.exception_text) {
-            HostResult::TerminalSuccess => done.push((&row.entry, member, 0)),
-            HostResult::TerminalFailure(code) => done.push((&row.entry, member, code)),
+            HostResult::TerminalSuccess => done.push((&row.entry, replica, 0)),
+            HostResult::TerminalFailure(code) => done.push((&row.entry, replica, code)),
             HostResult::InProgress | HostResult::Unknown => {
-                open.insert(member);
+                open.insert(replica);
             }
         }
     }
@@ -52,7 +52,7 @@ pub fn bootstraps(root: RootId, rows: &[QueueRow], inventory: &Inventory) -> Boo
     // Names of entries end in ten digits: they sort as they were queued.
     let last = done.iter().map(|(entry, ..)| *entry).max();
     let of_last = done.iter().filter(|(entry, ..)| Some(*entry) == last);
-    let codes: Vec<(String, u32)> = of_last.map(|(_, member, code)| (member.clone(), *code)).collect();
+    let codes: Vec<(String, u32)> = of_last.map(|(_, replica, code)| (replica.clone(), *code)).collect();
     if codes.iter().all(|(_, code)| *code == 0) {
         Bootstraps::Over
     } else {
@@ -61,7 +61,7 @@ pub fn bootstraps(root: RootId, rows: &[QueueRow], inventory: &Inventory) -> Boo
 }
 
 /// B-4: the token of the newest of them that the queue still shows.
-pub fn last_bootstrap(root: RootId, rows: &[QueueRow]) -> Option<CorrelationToken> {
+pub(crate) fn last_bootstrap(root: RootId, rows: &[QueueRow]) -> Option<CorrelationToken> {
     let ours = rows.iter().filter(|row| row.token.starts_with(&prefix(root)));
     CorrelationToken::try_from(ours.max_by_key(|row| &row.entry)?.token.clone()).ok()
 }
@@ -70,11 +70,11 @@ fn prefix(root: RootId) -> String {
     format!("{TOKEN_PREFIX}:{}:{}:", bootstrap_operation(root), Action::Bootstrap.as_str())
 }
 
-/// B-4: the members that could not create the facade, with the server's codes.
+/// B-4: the replicas that could not create the control table, with the server's codes.
 pub fn refused(mut codes: Vec<(String, u32)>) -> Finding {
     codes.retain(|(_, code)| *code != 0);
     codes.sort();
-    let failed: Vec<String> = codes.iter().map(|(member, code)| format!("{member} code {code}")).collect();
+    let failed: Vec<String> = codes.iter().map(|(replica, code)| format!("{replica} code {code}")).collect();
     let message = format!(
         "the control table could not be created: {}. Check keeper_map_path_prefix and the user's grants. The operator retries after a spec edit or a replica restart, or within an hour",
         failed.join(", ")
@@ -85,7 +85,7 @@ pub fn refused(mut codes: Vec<(String, u32)>) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observation::inventory::Member;
+    use crate::observation::inventory::Replica;
     use crate::observation::queue::ExceptionText;
     use crate::types::identity::{Random, ServerUuid};
 
@@ -94,14 +94,14 @@ mod tests {
     }
 
     fn inventory() -> Inventory {
-        let member = |n: u32| Member {
+        let replica = |n: u32| Replica {
             shard: 1,
-            replica: n,
+            number: n,
             host: format!("h{n}"),
             port: 9000,
             server_uuid: ServerUuid::parse(&format!("00000000-0000-0000-0000-{n:012}")).expect("a UUID"),
         };
-        Inventory { cluster: "main".into(), members: vec![member(1), member(2)] }
+        Inventory { cluster: "main".into(), replicas: vec![replica(1), replica(2)] }
     }
 
     fn row(entry: u32, of: RootId, host: &str, code: Option<i64>) -> QueueRow {
@@ -133,7 +133,7 @@ mod tests {
         let second = Bootstraps::Open(vec!["h2:9000 (replica 2)".into()]);
         let (one, paused) = (row(7, root(1), "h1", Some(0)), row(7, root(1), "h2", None));
         assert_eq!(of(&[one.clone(), paused.clone()]), second);
-        // A later one is over on every member: the older one may still come.
+        // A later one is over on every replica: the older one may still come.
         let later = [row(8, root(1), "h1", Some(0)), row(8, root(1), "h2", Some(36))];
         assert_eq!(of(&[&[one, paused][..], &later].concat()), second);
         // Evidence that proves nothing.

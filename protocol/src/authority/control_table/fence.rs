@@ -4,7 +4,7 @@
 //! the binding row at each probe, at each admission and before each EXCHANGE, and refuses any format but 1. The first probe of
 //! this operator therefore moves the row to format 2. Nothing moves it back.
 
-use super::{BINDING_SCHEMA, FacadeBinding, FacadeSeen};
+use super::{BINDING_SCHEMA, ControlTableBinding, ControlTableSeen};
 use crate::authority::Mutation;
 use crate::record::{RawRow, VersionedRow};
 use crate::types::code::ErrorCode;
@@ -12,8 +12,8 @@ use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
 
-impl FacadeBinding {
-    /// Whether this is a binding row in the format that older operators refuse.
+impl ControlTableBinding {
+    /// Whether this is a binding row in the current format.
     pub fn is_current_format(row: &RawRow) -> bool {
         Self::decode(row).is_ok_and(|found| found.schema == BINDING_SCHEMA)
     }
@@ -30,9 +30,9 @@ impl FacadeBinding {
 
 /// No operation begins before the fence is up. A publication can be admitted before the first probe has ended, on the status that
 /// an older operator wrote.
-pub(crate) fn behind_the_fence(seen: &[(ServerUuid, FacadeSeen)]) -> Result<(), Finding> {
-    let is_fenced = |(_, seen): &(ServerUuid, FacadeSeen)| {
-        seen.binding.as_ref().is_some_and(|binding| FacadeBinding::is_current_format(&binding.row))
+pub(crate) fn behind_the_fence(seen: &[(ServerUuid, ControlTableSeen)]) -> Result<(), Finding> {
+    let is_fenced = |(_, seen): &(ServerUuid, ControlTableSeen)| {
+        seen.binding.as_ref().is_some_and(|binding| ControlTableBinding::is_current_format(&binding.row))
     };
     if !seen.is_empty() && seen.iter().all(is_fenced) {
         return Ok(());

@@ -5,10 +5,12 @@ mod bootstrap;
 mod fence;
 mod seen;
 
-pub use bootstrap::{Bootstraps, bootstrap_operation, bootstraps, last_bootstrap, refused};
+pub(crate) use bootstrap::last_bootstrap;
+pub use bootstrap::{Bootstraps, bootstrap_operation, bootstraps, refused};
 pub(crate) use fence::behind_the_fence;
-pub use seen::{FacadeSeen, is_of_root, unbound};
+pub use seen::ControlTableSeen;
 pub(crate) use seen::{bound_to, still_there, under_root};
+pub(crate) use seen::{is_of_root, unbound};
 
 use crate::observation::inventory::Inventory;
 use crate::record::{RawRow, RecordError};
@@ -22,15 +24,14 @@ use crate::types::remedies;
 use crate::types::rule::Rule;
 use serde::{Deserialize, Serialize};
 
-/// Fixed name of the facade in the platform's control database.
-pub const FACADE_TABLE: &str = "publication_authority";
-/// Key of the reserved row that binds a facade to one cluster (B-5).
+/// Fixed name of the control table in the platform's control database.
+pub const CONTROL_TABLE_NAME: &str = "publication_authority";
+/// Key of the reserved row that binds a control table to one cluster (B-5).
 pub const BINDING_KEY: &str = "facade";
 
-/// One facade table found on a member, over all its databases.
+/// One control table found on a replica, over all its databases.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct FacadeTable {
-    /// Its database.
+pub struct FoundControlTable {
     pub database: String,
     /// The id that its Keeper root ends in; none = another kind of root.
     pub root: Option<RootId>,
@@ -38,27 +39,27 @@ pub struct FacadeTable {
     pub schema_matches: bool,
 }
 
-/// What one member has.
+/// What one replica has.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct FacadeFact {
-    /// How the member is named to people.
-    pub member: String,
-    /// Facades, over all databases.
-    pub tables: Vec<FacadeTable>,
+pub struct ControlTableFact {
+    /// How the replica is named to people.
+    pub replica: String,
+    /// The tables with that name, over all databases.
+    pub tables: Vec<FoundControlTable>,
 }
 
 /// What was known before looking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub struct FacadeMemory {
+pub struct ControlTableMemory {
     /// Root in the PublicationCluster's status.
     pub root: Option<RootId>,
-    /// The facade was seen complete under that root, or a publication has shown a root.
+    /// The control table was seen complete under that root, or a publication has shown a root.
     pub was_ready: bool,
 }
 
-/// What to do about the facade.
+/// What to do about the control table.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FacadeDecision {
+pub enum ControlTableDecision {
     /// Complete and one.
     Ready(RootId),
     /// Absent everywhere and never known: draw a root and write it to the status first (B-6).
@@ -71,55 +72,59 @@ pub enum FacadeDecision {
     Blocked(Finding),
 }
 
-/// B-5, B-6. `facts` has one entry for every member.
-pub fn decide(control_database: &str, facts: &[FacadeFact], memory: FacadeMemory) -> FacadeDecision {
+/// B-5, B-6. `facts` has one entry for every replica.
+pub fn decide(
+    control_database: &str,
+    facts: &[ControlTableFact],
+    memory: ControlTableMemory,
+) -> ControlTableDecision {
     let mut roots: Vec<(&str, RootId)> = Vec::new();
     let mut absent = 0;
     for fact in facts {
         match fact.tables.as_slice() {
             [] => absent += 1,
-            [table] => match check(control_database, &fact.member, table) {
-                Ok(root) => roots.push((&fact.member, root)),
-                Err(finding) => return FacadeDecision::Blocked(finding),
+            [table] => match check(control_database, &fact.replica, table) {
+                Ok(root) => roots.push((&fact.replica, root)),
+                Err(finding) => return ControlTableDecision::Blocked(finding),
             },
             several => {
                 let message = format!(
-                    "{} has {} tables named {FACADE_TABLE}; only the one in controlDatabase {control_database} is allowed",
-                    fact.member,
+                    "{} has {} tables named {CONTROL_TABLE_NAME}; only the one in controlDatabase {control_database} is allowed",
+                    fact.replica,
                     several.len()
                 );
                 let finding = Rule::B5.blocks(ErrorCode::CapabilityMissing, message);
-                return FacadeDecision::Blocked(finding.remedied(remedies::FACADE_KEPT));
+                return ControlTableDecision::Blocked(finding.remedied(remedies::CONTROL_TABLE_KEPT));
             }
         }
     }
     let Some((_, first)) = roots.first().copied() else {
         return match memory.root {
-            None if !memory.was_ready => FacadeDecision::Draw,
-            Some(root) if !memory.was_ready => FacadeDecision::Create(root),
-            _ => FacadeDecision::Lost,
+            None if !memory.was_ready => ControlTableDecision::Draw,
+            Some(root) if !memory.was_ready => ControlTableDecision::Create(root),
+            _ => ControlTableDecision::Lost,
         };
     };
     let (root, known) = match memory.root {
         Some(root) => (root, "the status shows"),
         None => (first, "another replica has"),
     };
-    if let Some((member, other)) = roots.iter().find(|(_, other)| *other != root) {
+    if let Some((replica, other)) = roots.iter().find(|(_, other)| *other != root) {
         let message = format!(
-            "{member}: {FACADE_TABLE} has the Keeper root {other}, but {known} {root}; one of them belongs to another cluster"
+            "{replica}: {CONTROL_TABLE_NAME} has the Keeper root {other}, but {known} {root}; one of them belongs to another cluster"
         );
         let finding = Rule::B5.blocks(ErrorCode::CapabilityMissing, message);
-        // The records are certain to be elsewhere only where a member has the root that the status shows.
+        // The records are certain to be elsewhere only where a replica has the root that the status shows.
         let elsewhere = memory.root.is_some() && roots.iter().any(|(_, found)| *found == root);
-        let remedy = if elsewhere { remedies::FACADE_FOREIGN } else { remedies::FACADE_KEPT };
-        return FacadeDecision::Blocked(finding.remedied(remedy));
+        let remedy = if elsewhere { remedies::CONTROL_TABLE_FOREIGN } else { remedies::CONTROL_TABLE_KEPT };
+        return ControlTableDecision::Blocked(finding.remedied(remedy));
     }
-    if absent == 0 { FacadeDecision::Ready(root) } else { FacadeDecision::Create(root) }
+    if absent == 0 { ControlTableDecision::Ready(root) } else { ControlTableDecision::Create(root) }
 }
 
-fn check(control_database: &str, member: &str, table: &FacadeTable) -> Result<RootId, Finding> {
+fn check(control_database: &str, replica: &str, table: &FoundControlTable) -> Result<RootId, Finding> {
     let block = |what: &str, remedy: &'static str| {
-        let message = format!("{member}: {FACADE_TABLE} {what}");
+        let message = format!("{replica}: {CONTROL_TABLE_NAME} {what}");
         Rule::B5.blocks(ErrorCode::CapabilityMissing, message).remedied(remedy)
     };
     if table.database != control_database {
@@ -127,16 +132,19 @@ fn check(control_database: &str, member: &str, table: &FacadeTable) -> Result<Ro
             "exists in database {}, not in controlDatabase {control_database}; a PublicationCluster with that controlDatabase owns it",
             table.database
         );
-        return Err(block(&what, remedies::FACADE_KEPT));
+        return Err(block(&what, remedies::CONTROL_TABLE_KEPT));
     }
     // The root first: what a schema must be follows from it.
     let root = table.root.ok_or_else(|| {
-        block("has a Keeper root that the operator did not create; rename the table", remedies::FACADE_KEPT)
+        block(
+            "has a Keeper root that the operator did not create; rename the table",
+            remedies::CONTROL_TABLE_KEPT,
+        )
     })?;
     if !table.schema_matches {
         return Err(block(
             "has a different schema than this operator expects; run the operator version that created it",
-            remedies::FACADE_SCHEMA,
+            remedies::CONTROL_TABLE_SCHEMA,
         ));
     }
     Ok(root)
@@ -148,19 +156,19 @@ const BINDING_SCHEMA: u32 = 2;
 /// Payload of the reserved row.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct FacadeBinding {
+pub struct ControlTableBinding {
     /// Version of this payload.
     pub schema: u32,
-    /// The one cluster name that this facade serves.
+    /// The one cluster name that this control table serves.
     pub cluster: String,
     /// The servers that have it, sorted.
     pub servers: Vec<ServerUuid>,
 }
 
-impl FacadeBinding {
+impl ControlTableBinding {
     /// The binding of an inventory, in the current format.
     pub fn of(inventory: &Inventory) -> Self {
-        let mut servers: Vec<ServerUuid> = inventory.members.iter().map(|m| m.server_uuid.clone()).collect();
+        let mut servers: Vec<ServerUuid> = inventory.replicas.iter().map(|m| m.server_uuid.clone()).collect();
         servers.sort();
         Self { schema: BINDING_SCHEMA, cluster: inventory.cluster.clone(), servers }
     }
@@ -179,10 +187,10 @@ impl FacadeBinding {
         }
     }
 
-    /// Whether a facade that some members have may be filled on the others (B-6). Not where it serves these servers
-    /// under another name: a facade is never left behind on servers of somebody else's cluster. Other servers under the
-    /// same name are a member that came (J-4): it needs the facade before a Rebound can speak of it.
-    pub fn admits_filling(&self, row: Option<&RawRow>) -> Result<(), Finding> {
+    /// Whether a control table that some replicas have may be filled on the others (B-6). Not where it serves these servers
+    /// under another name: a control table is never left behind on servers of somebody else's cluster. Other servers under the
+    /// same name are a replica that came (J-4): it needs the control table before a Rebound can speak of it.
+    pub(crate) fn admits_filling(&self, row: Option<&RawRow>) -> Result<(), Finding> {
         match row.map(|row| self.matches(row)) {
             Some(Err(finding)) if finding.code != ErrorCode::IncompleteInventory => Err(finding),
             _ => Ok(()),
@@ -260,38 +268,41 @@ mod tests {
         RootId::draw(&Random([byte; 32]))
     }
 
-    fn members(roots: &[Option<RootId>]) -> Vec<FacadeFact> {
+    fn replicas(roots: &[Option<RootId>]) -> Vec<ControlTableFact> {
         let tables = |root: &Option<RootId>| {
-            let table =
-                |root: &RootId| FacadeTable { database: "p".into(), root: Some(*root), schema_matches: true };
+            let table = |root: &RootId| FoundControlTable {
+                database: "p".into(),
+                root: Some(*root),
+                schema_matches: true,
+            };
             root.iter().map(table).collect()
         };
-        roots.iter().map(|root| FacadeFact { member: "m".into(), tables: tables(root) }).collect()
+        roots.iter().map(|root| ControlTableFact { replica: "m".into(), tables: tables(root) }).collect()
     }
 
-    fn memory(root: Option<RootId>, was_ready: bool) -> FacadeMemory {
-        FacadeMemory { root, was_ready }
+    fn memory(root: Option<RootId>, was_ready: bool) -> ControlTableMemory {
+        ControlTableMemory { root, was_ready }
     }
 
-    fn code(decision: FacadeDecision) -> Option<ErrorCode> {
-        if let FacadeDecision::Blocked(finding) = decision { Some(finding.code) } else { None }
+    fn code(decision: ControlTableDecision) -> Option<ErrorCode> {
+        if let ControlTableDecision::Blocked(finding) = decision { Some(finding.code) } else { None }
     }
 
     // proves: B-6
     #[test]
     fn a_root_is_drawn_only_where_none_was_ever_shown() {
-        let absent = members(&[None, None]);
-        assert_eq!(decide("p", &absent, memory(None, false)), FacadeDecision::Draw);
-        assert_eq!(decide("p", &absent, memory(Some(root(1)), false)), FacadeDecision::Create(root(1)));
-        assert_eq!(decide("p", &absent, memory(Some(root(1)), true)), FacadeDecision::Lost);
+        let absent = replicas(&[None, None]);
+        assert_eq!(decide("p", &absent, memory(None, false)), ControlTableDecision::Draw);
+        assert_eq!(decide("p", &absent, memory(Some(root(1)), false)), ControlTableDecision::Create(root(1)));
+        assert_eq!(decide("p", &absent, memory(Some(root(1)), true)), ControlTableDecision::Lost);
         // The cluster's object was made anew, but a publication has shown a root.
-        assert_eq!(decide("p", &absent, memory(None, true)), FacadeDecision::Lost);
+        assert_eq!(decide("p", &absent, memory(None, true)), ControlTableDecision::Lost);
     }
 
     // proves: B-5, B-6, J-4
     #[test]
     fn a_facade_is_not_filled_over_somebody_elses() {
-        let binding = |cluster: &str, servers: &[&str]| FacadeBinding {
+        let binding = |cluster: &str, servers: &[&str]| ControlTableBinding {
             schema: 1,
             cluster: cluster.into(),
             servers: servers.iter().filter_map(|s| ServerUuid::parse(s)).collect(),
@@ -299,7 +310,7 @@ mod tests {
         const A: &str = "00000000-0000-0000-0000-000000000001";
         const B: &str = "00000000-0000-0000-0000-000000000002";
         let wanted = binding("main", &[A, B]);
-        // No row yet: a bootstrap that did not come to its end. Fewer servers: a member was added.
+        // No row yet: a bootstrap that did not come to its end. Fewer servers: a replica was added.
         assert_eq!(wanted.admits_filling(None), Ok(()));
         for fine in [binding("main", &[A, B]), binding("main", &[A])] {
             assert_eq!(wanted.admits_filling(Some(&fine.encode())), Ok(()));
@@ -313,18 +324,18 @@ mod tests {
     // proves: B-5, B-6
     #[test]
     fn what_is_there_must_be_one_facade_under_the_known_root() {
-        let partly = members(&[Some(root(1)), None]);
-        assert_eq!(decide("p", &partly, memory(None, false)), FacadeDecision::Create(root(1)));
-        let whole = members(&[Some(root(1)), Some(root(1))]);
-        assert_eq!(decide("p", &whole, memory(Some(root(1)), true)), FacadeDecision::Ready(root(1)));
+        let partly = replicas(&[Some(root(1)), None]);
+        assert_eq!(decide("p", &partly, memory(None, false)), ControlTableDecision::Create(root(1)));
+        let whole = replicas(&[Some(root(1)), Some(root(1))]);
+        assert_eq!(decide("p", &whole, memory(Some(root(1)), true)), ControlTableDecision::Ready(root(1)));
         let refused = [
-            (members(&[Some(root(1)), Some(root(2))]), memory(None, false), "p"),
+            (replicas(&[Some(root(1)), Some(root(2))]), memory(None, false), "p"),
             (whole.clone(), memory(Some(root(2)), true), "p"),
             (whole, memory(None, false), "elsewhere"),
-            // Absent on one member and another's on a third: filled nowhere, not even where it would be safe.
-            (members(&[Some(root(1)), None, Some(root(2))]), memory(None, false), "p"),
-            (members(&[Some(root(1)), None, Some(root(2))]), memory(Some(root(1)), false), "p"),
-            (members(&[None, Some(root(2)), None]), memory(Some(root(1)), true), "p"),
+            // Absent on one replica and another's on a third: filled nowhere, not even where it would be safe.
+            (replicas(&[Some(root(1)), None, Some(root(2))]), memory(None, false), "p"),
+            (replicas(&[Some(root(1)), None, Some(root(2))]), memory(Some(root(1)), false), "p"),
+            (replicas(&[None, Some(root(2)), None]), memory(Some(root(1)), true), "p"),
         ];
         for (facts, known, database) in refused {
             assert_eq!(code(decide(database, &facts, known)), Some(ErrorCode::CapabilityMissing));

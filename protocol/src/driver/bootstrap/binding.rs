@@ -1,7 +1,7 @@
 //! B-5, O-2: the reserved row that binds the control table to one cluster name and its servers.
 
 use super::{Bootstrap, Call, Input, Next, State, about_the_table, not_ready, stopping, unexpected_input};
-use crate::authority::control_table::{BINDING_KEY, FacadeBinding, is_of_root, unbound};
+use crate::authority::control_table::{BINDING_KEY, ControlTableBinding, is_of_root, unbound};
 use crate::authority::read::AuthorityRead;
 use crate::authority::{Mutation, MutationOutcome};
 use crate::driver::Tick;
@@ -19,7 +19,7 @@ const GRANT: &str =
 pub(super) enum Write {
     /// C-2: the strict INSERT of a missing row.
     Insert,
-    /// O-2: the compare-and-swap that moves the row to the format that older operators refuse.
+    /// O-2: the compare-and-swap that moves the row to the current format.
     Upgrade,
 }
 
@@ -76,7 +76,7 @@ impl Bootstrap {
 
     fn bind(&mut self, root: RootId, read: &AuthorityRead, tick: &Tick) -> Next {
         check_read(root, read)?;
-        let binding = FacadeBinding::of(&self.task.inventory);
+        let binding = ControlTableBinding::of(&self.task.inventory);
         let (write, mutation) = match self.agreed_row(read)? {
             Some(found) => {
                 binding.matches(&found.row)?;
@@ -118,8 +118,8 @@ impl Bootstrap {
 
     /// Whether the row has the current format. A row that binds another cluster or other servers is an error.
     fn is_current(&self, found: &VersionedRow) -> Result<bool, Finding> {
-        FacadeBinding::of(&self.task.inventory).matches(&found.row)?;
-        Ok(FacadeBinding::is_current_format(&found.row))
+        ControlTableBinding::of(&self.task.inventory).matches(&found.row)?;
+        Ok(ControlTableBinding::is_current_format(&found.row))
     }
 
     /// C-13: tables with the same definition can lie in different places, if a replica has another Keeper prefix.

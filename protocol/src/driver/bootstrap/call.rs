@@ -1,7 +1,7 @@
 //! The calls that the machine asks for, and their results.
 
 use super::{Progress, Publication, Report};
-use crate::authority::control_table::FacadeFact;
+use crate::authority::control_table::ControlTableFact;
 use crate::authority::read::AuthorityRead;
 use crate::authority::{Mutation, MutationAnswer};
 use crate::observation::failure::ReadFailure;
@@ -51,7 +51,7 @@ pub enum Input {
     /// Answers [`Call::FindTables`].
     Tables(TablesFound),
     /// Answers [`Call::ProbeControlTables`].
-    ControlTables(Vec<FacadeFact>),
+    ControlTables(Vec<ControlTableFact>),
     /// Answers [`Call::SaveRoot`] and [`Call::FailPublication`]: whether the API server acknowledged the write.
     StatusWritten(bool),
     /// Answers [`Call::Create`].
@@ -73,7 +73,6 @@ pub enum Input {
 /// Tables to look for in one database, whatever their engine.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct TableSearch {
-    /// The database.
     pub database: String,
     /// Exact table names.
     pub names: Vec<String>,

@@ -4,8 +4,8 @@
 use super::retry::{Attempt, Circumstances};
 use super::{Bootstrap, Call, CreateOutcome, Input, Next, State, not_ready, stopping, unexpected_input};
 use crate::authority::control_table::{
-    Bootstraps, FACADE_TABLE, FacadeDecision, FacadeFact, FacadeMemory, bootstrap_operation, bootstraps,
-    decide, last_bootstrap, refused,
+    Bootstraps, CONTROL_TABLE_NAME, ControlTableDecision, ControlTableFact, ControlTableMemory,
+    bootstrap_operation, bootstraps, decide, last_bootstrap, refused,
 };
 use crate::driver::Tick;
 use crate::observation::failure::ReadFailure;
@@ -139,7 +139,7 @@ impl Bootstrap {
             return Err(stopping());
         }
         let first =
-            self.task.inventory.members.first().ok_or_else(|| not_ready("the cluster has no replica"))?;
+            self.task.inventory.replicas.first().ok_or_else(|| not_ready("the cluster has no replica"))?;
         let token =
             CorrelationToken::draw(bootstrap_operation(creation.root), Action::Bootstrap, 0, &tick.random);
         let call = Call::Create(first.server_uuid.clone(), creation.root, token.clone());
@@ -182,7 +182,7 @@ impl Bootstrap {
                 refused(
                     self.task
                         .inventory
-                        .members
+                        .replicas
                         .iter()
                         .map(|m| (self.task.inventory.name_of(m), code(&m.server_uuid)))
                         .collect(),
@@ -204,17 +204,21 @@ impl Bootstrap {
     fn entry(&self, rows: &[QueueRow], token: &CorrelationToken) -> QueueView {
         let inventory = &self.task.inventory;
         let table =
-            TableName { database: self.task.control_database.clone(), table: FACADE_TABLE.to_owned() };
+            TableName { database: self.task.control_database.clone(), table: CONTROL_TABLE_NAME.to_owned() };
         let statement =
             Statement { ddl: Ddl::CreateIfNotExists { table }, cluster: inventory.cluster.clone() };
         view(rows, Sought { token, statement: &statement, bound: None, inventory })
     }
 
     /// B-6: a finished entry is not enough. Every replica's catalog must show the table.
-    fn check_replicas(&self, root: RootId, facts: &[FacadeFact]) -> Result<(), Finding> {
-        match decide(&self.task.control_database, facts, FacadeMemory { root: Some(root), was_ready: true }) {
-            FacadeDecision::Ready(_) if facts.len() == self.task.inventory.members.len() => Ok(()),
-            FacadeDecision::Blocked(finding) => Err(finding),
+    fn check_replicas(&self, root: RootId, facts: &[ControlTableFact]) -> Result<(), Finding> {
+        match decide(
+            &self.task.control_database,
+            facts,
+            ControlTableMemory { root: Some(root), was_ready: true },
+        ) {
+            ControlTableDecision::Ready(_) if facts.len() == self.task.inventory.replicas.len() => Ok(()),
+            ControlTableDecision::Blocked(finding) => Err(finding),
             _ => Err(not_ready("not every replica has it yet")),
         }
     }

@@ -155,7 +155,7 @@ impl Bootstrap {
                     found.map_err(|(endpoint, failure)| read_failure(&endpoint, failure))?
                 {
                     leftovers.tables.extend(names.into_iter().map(|table| Borne {
-                        member: self.task.replica_name(&server),
+                        replica: self.task.replica_name(&server),
                         table: TableName { database: database.clone(), table },
                     }));
                 }

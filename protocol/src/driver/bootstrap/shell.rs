@@ -4,7 +4,7 @@ use super::{
     Bootstrap, Call, CreateOutcome, Input, Memory, Progress, Publication, Report, TableSearch, TablesFound,
     Task,
 };
-use crate::authority::control_table::FacadeFact;
+use crate::authority::control_table::ControlTableFact;
 use crate::driver::Tick;
 use crate::driver::ports::{ControlTable, Environment};
 use crate::observation::failure::ReadFailure;
@@ -14,10 +14,10 @@ use crate::types::identity::{CorrelationToken, RootId, ServerUuid};
 
 /// One PublicationCluster: its replicas, its status and its publications. No method retries a write.
 pub trait ClusterPort {
-    /// Looks for tables on every replica. A name counts as absent only if the user may see it (K19).
+    /// Looks for tables on every replica. A name counts as absent only if the user may see it.
     fn find_tables(&self, search: &TableSearch) -> impl Future<Output = TablesFound> + Send;
     /// The control tables of every replica that answers.
-    fn probe_control_tables(&self) -> impl Future<Output = Vec<FacadeFact>> + Send;
+    fn probe_control_tables(&self) -> impl Future<Output = Vec<ControlTableFact>> + Send;
     /// Writes the status, unless the object has changed since the pass read it. True if the write was acknowledged.
     fn save_root(&self, progress: &Progress, finding: &Finding) -> impl Future<Output = bool> + Send;
     /// Sends `CREATE TABLE IF NOT EXISTS … ON CLUSTER` for the control table to this server, once.

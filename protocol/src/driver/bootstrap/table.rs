@@ -5,7 +5,8 @@ use super::{
     unexpected_input,
 };
 use crate::authority::control_table::{
-    BINDING_KEY, FACADE_TABLE, FacadeBinding, FacadeDecision, FacadeFact, FacadeMemory, decide, is_of_root,
+    BINDING_KEY, CONTROL_TABLE_NAME, ControlTableBinding, ControlTableDecision, ControlTableFact,
+    ControlTableMemory, decide, is_of_root,
 };
 use crate::authority::read::AuthorityRead;
 use crate::driver::Tick;
@@ -14,7 +15,7 @@ use crate::observation::unread::read_failure;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{RootId, ServerUuid};
-use crate::types::remedies::FACADE_KEPT;
+use crate::types::remedies::CONTROL_TABLE_KEPT;
 use crate::types::rule::Rule;
 
 /// Why a replica has no control table.
@@ -37,18 +38,18 @@ pub(super) enum Step {
 
 impl Bootstrap {
     pub(super) fn find_table(&mut self) -> Next {
-        let facts: Vec<FacadeFact> = self.task.tables.iter().map(|(_, fact)| fact.clone()).collect();
-        let known = FacadeMemory { root: self.task.root, was_ready: self.task.root_was_used() };
+        let facts: Vec<ControlTableFact> = self.task.tables.iter().map(|(_, fact)| fact.clone()).collect();
+        let known = ControlTableMemory { root: self.task.root, was_ready: self.task.root_was_used() };
         let missing = match decide(&self.task.control_database, &facts, known) {
-            FacadeDecision::Ready(root) => return self.table_exists(root),
-            FacadeDecision::Blocked(finding) => return Err(finding),
-            FacadeDecision::Draw => Missing::NeverCreated,
-            FacadeDecision::Create(root) => Missing::Incomplete(root),
-            FacadeDecision::Lost => Missing::Lost,
+            ControlTableDecision::Ready(root) => return self.table_exists(root),
+            ControlTableDecision::Blocked(finding) => return Err(finding),
+            ControlTableDecision::Draw => Missing::NeverCreated,
+            ControlTableDecision::Create(root) => Missing::Incomplete(root),
+            ControlTableDecision::Lost => Missing::Lost,
         };
         let search = TableSearch {
             database: self.task.control_database.clone(),
-            names: vec![FACADE_TABLE.to_owned()],
+            names: vec![CONTROL_TABLE_NAME.to_owned()],
             retired_of: Vec::new(),
         };
         self.ask(State::Table(Step::ConfirmingAbsence(missing)), Call::FindTables(search))
@@ -108,8 +109,8 @@ impl Bootstrap {
             return Ok(());
         };
         let replica = self.task.replica_name(server);
-        let message = format!("table {FACADE_TABLE} on {replica} is not a KeeperMap table. Rename it");
-        Err(Rule::B5.blocks(ErrorCode::CapabilityMissing, message).remedied(FACADE_KEPT))
+        let message = format!("table {CONTROL_TABLE_NAME} on {replica} is not a KeeperMap table. Rename it");
+        Err(Rule::B5.blocks(ErrorCode::CapabilityMissing, message).remedied(CONTROL_TABLE_KEPT))
     }
 
     /// A control table that only some replicas have is created on the others only if it is not another cluster's.
@@ -119,6 +120,6 @@ impl Bootstrap {
         }
         is_of_root(root, read).map_err(about_the_table)?;
         let newest = read.rows.iter().filter_map(|(_, row)| row.as_ref()).max_by_key(|row| row.version);
-        FacadeBinding::of(&self.task.inventory).admits_filling(newest.map(|found| &found.row))
+        ControlTableBinding::of(&self.task.inventory).admits_filling(newest.map(|found| &found.row))
     }
 }

@@ -1,7 +1,7 @@
 //! What a pass knows before its first call.
 
 use super::StartTime;
-use crate::authority::control_table::FacadeFact;
+use crate::authority::control_table::ControlTableFact;
 use crate::driver::intent::Intent;
 use crate::observation::inventory::Inventory;
 use crate::types::finding::Finding;
@@ -40,7 +40,7 @@ pub struct Task {
     /// The replicas.
     pub inventory: Inventory,
     /// The control tables that each replica showed.
-    pub tables: Vec<(ServerUuid, FacadeFact)>,
+    pub tables: Vec<(ServerUuid, ControlTableFact)>,
     /// When each replica started.
     pub started: BTreeMap<ServerUuid, StartTime>,
 }

@@ -65,27 +65,27 @@ impl From<Stop> for Objection {
 fn same_tables(it: &Examination<'_>, record: &Record, warnings: &mut Vec<Finding>) -> Result<(), Objection> {
     let (names, others) = (&record.payload.names, &record.extension.others);
     let declared = it.intent.declared_internal_replication;
-    let ask = || Objection::Needs(Read::Members(admission_ask(&it.intent.names)));
-    let members = it.facts.members.as_ref().ok_or_else(ask)?;
-    if let Some(finding) = appeared(names, others, &record.payload.inventory, members) {
+    let ask = || Objection::Needs(Read::Replicas(admission_ask(&it.intent.names)));
+    let replicas = it.facts.replicas.as_ref().ok_or_else(ask)?;
+    if let Some(finding) = appeared(names, others, &record.payload.inventory, replicas) {
         return Err(Objection::Changed(finding));
     }
     let mut against = Vec::new();
-    if let Ok(now) = inventory(&names.cluster, declared, members) {
+    if let Ok(now) = inventory(&names.cluster, declared, replicas) {
         (*warnings, against) = writers(names, &others.whole(&now), it.activity());
     }
     // Without `ON CLUSTER`, an `Atomic` database would run the statement on one replica only.
-    if is_replicated(members) != record.extension.database.is_some() {
+    if is_replicated(replicas) != record.extension.database.is_some() {
         let message = "database: its engine changed after the publication was admitted";
         against.push(Rule::D1.waits(ErrorCode::IdentityDrift, message));
     }
-    let tables = revalidate(record, declared, &it.intent.terms, members);
+    let tables = revalidate(record, declared, &it.intent.terms, replicas);
     holds(tables.and(against.into_iter().next()), Objection::Changed)
 }
 
 /// Y-7: a replica that cannot say whether the pause still holds releases the record too, because writers are waiting.
 fn sealed_rebuild(it: &Examination<'_>, record: &Record) -> Result<Option<Rebuild>, Objection> {
-    if record.extension.rebuild.is_none() || it.facts.members.is_none() {
+    if record.extension.rebuild.is_none() || it.facts.replicas.is_none() {
         return Ok(None);
     }
     let read = it.facts.record(rebuild_key(it.intent.root, &it.intent.names)).map_err(Objection::Needs)?;
@@ -110,7 +110,7 @@ fn same_partitions(it: &Examination<'_>, record: &Record, set_has_committed: boo
         rows: it.intent.rows,
         terms: &it.intent.terms,
         inventory: &record.payload.inventory,
-        by_member: &record.tables(),
+        by_replica: &record.tables(),
         replicated_database: record.extension.database.is_some(),
         in_set: it.in_set,
     };

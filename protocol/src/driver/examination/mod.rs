@@ -23,11 +23,11 @@ use crate::admission::checks::Audit;
 use crate::admission::placed::Located;
 use crate::admission::references::Assessment;
 use crate::admission::{Admitted, preflight};
-use crate::authority::control_table::FacadeSeen;
+use crate::authority::control_table::ControlTableSeen;
 use crate::driver::intent::Intent;
 use crate::observation::database::ReplicatedDatabase;
-use crate::observation::members::MembersAnswer;
-use crate::record::Slot;
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::StoredRecord;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
@@ -112,9 +112,9 @@ pub enum Topic {
 pub(crate) struct Examination<'a> {
     pub(crate) intent: &'a Intent,
     /// None if the target has no record yet.
-    pub(crate) slot: Option<&'a Slot>,
+    pub(crate) stored: Option<&'a StoredRecord>,
     /// The control table on each replica. None if `plan` could not read it.
-    pub(crate) control_tables: Option<&'a [(ServerUuid, FacadeSeen)]>,
+    pub(crate) control_tables: Option<&'a [(ServerUuid, ControlTableSeen)]>,
     pub(crate) in_set: bool,
     /// The version of the candidate whose rows an earlier scan found on the right shards.
     pub(crate) distribution_proved: Option<Digest>,
@@ -141,7 +141,7 @@ pub struct Examined {
     /// A rollback's candidate has the name that its table has now.
     pub names: Names,
     /// The replicas' tables, without the replicas that do not hold a placed target.
-    pub holders: MembersAnswer,
+    pub holders: ReplicasAnswer,
     /// None if the replicas do not agree on who they are.
     pub subject: Option<preflight::Subject>,
     /// What the record would bind, if the tables are admissible.
@@ -163,7 +163,7 @@ impl Examined {
             needs: Vec::new(),
             against: Vec::new(),
             names,
-            holders: MembersAnswer::default(),
+            holders: ReplicasAnswer::default(),
             subject: None,
             admitted: None,
             references: None,

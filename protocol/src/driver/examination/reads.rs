@@ -8,16 +8,16 @@ use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
 use crate::authority::read::AuthorityRead;
 use crate::driver::ports::{Catalog, ControlTable};
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
-use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use crate::types::identity::Names;
 use std::collections::BTreeMap;
 
 /// One call of the port method with the same name. It changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Read {
-    Members(MembersAsk),
+    Replicas(ReplicasAsk),
     Database(DatabaseAsk),
     /// [`ControlTable::read_all`] of another table's key.
     Record(String),
@@ -35,7 +35,7 @@ pub enum Read {
 /// The result of a [`Read`].
 #[derive(Debug)]
 pub enum Answer {
-    Members(MembersAnswer),
+    Replicas(ReplicasAnswer),
     Database(DatabaseAnswer),
     Record(String, AuthorityRead),
     Partitions(PartitionAnswer),
@@ -52,7 +52,7 @@ impl Read {
     /// Asks the servers.
     pub async fn perform(self, control: &impl ControlTable, catalog: &impl Catalog) -> Answer {
         match self {
-            Self::Members(ask) => Answer::Members(catalog.members(&ask).await),
+            Self::Replicas(ask) => Answer::Replicas(catalog.replicas(&ask).await),
             Self::Database(ask) => Answer::Database(catalog.database(&ask).await),
             Self::Record(key) => {
                 let read = control.read_all(&key).await;
@@ -78,9 +78,9 @@ impl Read {
 /// The answers that one examination has got so far. The last check begins with none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Facts {
-    /// The writes in flight. No step asks for them: the caller reads them beside the members.
+    /// The writes in flight. No step asks for them: the caller reads them beside the replicas.
     pub activity: Option<ActivityAnswer>,
-    pub members: Option<MembersAnswer>,
+    pub replicas: Option<ReplicasAnswer>,
     pub database: Option<DatabaseAnswer>,
     pub preflight: Option<PreflightAnswer>,
     pub(super) partitions: Option<PartitionAnswer>,
@@ -99,7 +99,7 @@ impl Facts {
     /// Keeps an answer.
     pub fn add(&mut self, answer: Answer) {
         match answer {
-            Answer::Members(members) => self.members = Some(members),
+            Answer::Replicas(replicas) => self.replicas = Some(replicas),
             Answer::Database(database) => self.database = Some(database),
             Answer::Record(key, read) => drop(self.records.insert(key, read)),
             Answer::Partitions(partitions) => self.partitions = Some(partitions),

@@ -8,9 +8,9 @@ use crate::authority::read::AuthorityRead;
 use crate::driver::intent::{Intent, abandoned};
 use crate::driver::record_read::read_record;
 use crate::driver::recreated::earlier_operation;
-use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use crate::observation::replicas::{ReplicaAnswer, ReplicasAnswer, ReplicasAsk, Scope};
 use crate::observation::unread::read_failures;
-use crate::record::{Ending, Owner, Slot};
+use crate::record::{Ending, Owner, StoredRecord};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -18,7 +18,7 @@ use crate::types::identity::{Names, Random};
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
-/// Whether the slot is there to be taken.
+/// Whether the record is there to be taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Standing {
     /// It may be taken.
@@ -36,8 +36,8 @@ pub enum Standing {
 /// An intent seen against the evidence.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Review {
-    /// The slot as every member reads it; none = no record yet, or [`Standing::Unread`].
-    pub slot: Option<Slot>,
+    /// The record as every replica reads it; none if there is none yet, or [`Standing::Unread`].
+    pub stored: Option<StoredRecord>,
     /// Whose it is.
     pub standing: Standing,
     /// What PREPARED would bind.
@@ -46,9 +46,9 @@ pub struct Review {
     pub findings: Vec<Finding>,
 }
 
-/// What an admission reads of every member (B-7, B-8).
-pub fn admission_ask(names: &Names) -> MembersAsk {
-    MembersAsk {
+/// What an admission reads of every replica (B-7, B-8).
+pub fn admission_ask(names: &Names) -> ReplicasAsk {
+    ReplicasAsk {
         scope: Scope::Each,
         cluster: names.cluster.clone(),
         database: names.database.clone(),
@@ -79,14 +79,14 @@ pub fn preview(
 ) -> Preview {
     let mut findings = Vec::new();
     let found = read.map(|read| read_record(intent, read, 0));
-    let slot = found.iter().flatten().find_map(|found| found.slot.as_ref());
-    let operation = slot.and_then(|slot| earlier_operation(intent, slot)).unwrap_or(intent.operation);
+    let stored = found.iter().flatten().find_map(|found| found.stored.as_ref());
+    let operation = stored.and_then(|stored| earlier_operation(intent, stored)).unwrap_or(intent.operation);
     let intent = &Intent { operation, ..intent.clone() };
-    let (slot, standing) = match found {
+    let (stored, standing) = match found {
         Some(Ok(found)) => {
             findings.extend(found.missing);
-            let standing = standing(intent, found.slot.as_ref(), owner_gone, &mut findings);
-            (found.slot, standing)
+            let standing = standing(intent, found.stored.as_ref(), owner_gone, &mut findings);
+            (found.stored, standing)
         }
         unread => {
             findings.extend(unread.and_then(Result::err));
@@ -95,8 +95,10 @@ pub fn preview(
     };
     let examination = Examination {
         intent,
-        slot: slot.as_ref(),
-        control_tables: read.filter(|_| standing != Standing::Unread).map(|read| read.facades.as_slice()),
+        stored: stored.as_ref(),
+        control_tables: read
+            .filter(|_| standing != Standing::Unread)
+            .map(|read| read.control_tables.as_slice()),
         in_set,
         distribution_proved: None,
         purpose: Purpose::Plan,
@@ -104,7 +106,7 @@ pub fn preview(
     };
     let mut examined = admission(&examination);
     let declares = intent.terms.references.declared.as_ref().map(|list| !list.is_empty());
-    let likely = declares.unwrap_or(slot.iter().any(|it| !it.record.extension.references.is_default()));
+    let likely = declares.unwrap_or(stored.iter().any(|it| !it.record.extension.references.is_default()));
     let has_guests = examined.references.as_ref().map_or(likely, |found| !found.guests.is_empty());
     if has_guests && !in_set {
         examined = admission(&Examination { in_set: true, ..examination });
@@ -113,22 +115,22 @@ pub fn preview(
     if read.is_none() {
         examined
             .needs
-            .retain(|read| matches!(read, Read::Members(_) | Read::Database(_) | Read::Preflight(_)));
+            .retain(|read| matches!(read, Read::Replicas(_) | Read::Database(_) | Read::Preflight(_)));
     }
     if let Standing::Over(_) | Standing::UnderWay = standing {
-        let own = slot.as_ref().filter(|slot| slot.record.operation == intent.operation);
+        let own = stored.as_ref().filter(|stored| stored.record.operation == intent.operation);
         if standing == Standing::Over(Ending::Completed) {
-            findings.extend(own.and_then(|slot| drifted(slot, &examined.holders)));
+            findings.extend(own.and_then(|stored| drifted(stored, &examined.holders)));
         }
         // There is nothing to admit any more.
         let Examined { mut needs, holders, located, .. } = examined;
-        needs.retain(|read| matches!(read, Read::Members(_)));
+        needs.retain(|read| matches!(read, Read::Replicas(_)));
         let examined = Examined { needs, holders, located, ..Examined::of(intent.names.clone()) };
-        let review = Review { slot, standing, bound: None, findings };
+        let review = Review { stored, standing, bound: None, findings };
         return Preview { review, examined, in_set };
     }
     match standing {
-        Standing::Held => ignore_the_holder(intent, slot.as_ref(), &mut examined),
+        Standing::Held => ignore_the_holder(intent, stored.as_ref(), &mut examined),
         Standing::Unread => examined.against.retain(|(topic, _)| *topic != Topic::History),
         _ => {}
     }
@@ -137,7 +139,7 @@ pub fn preview(
     let admitted = examined.admitted.clone();
     if standing == Standing::Free {
         let renamed = Intent { names: examined.names.clone(), ..intent.clone() };
-        findings.extend(refused(&renamed, slot.as_ref(), admitted.clone()));
+        findings.extend(refused(&renamed, stored.as_ref(), admitted.clone()));
     }
     let mut seen = Vec::new();
     findings.retain(|finding| {
@@ -146,17 +148,17 @@ pub fn preview(
         new
     });
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-    let review = Review { slot, standing, bound: admitted, findings };
+    let review = Review { stored, standing, bound: admitted, findings };
     Preview { review, examined, in_set }
 }
 
 /// Drops the findings that may be gone when the operation that holds the record has ended.
-fn ignore_the_holder(intent: &Intent, slot: Option<&Slot>, examined: &mut Examined) {
+fn ignore_the_holder(intent: &Intent, stored: Option<&StoredRecord>, examined: &mut Examined) {
     let lasts =
         |it: &Finding| intent.terms.retention.restores.is_some() && it.code == ErrorCode::CandidateNameSpent;
-    let history = intent.check_slot(slot).err().filter(|finding| !lasts(finding));
+    let history = intent.check_record(stored).err().filter(|finding| !lasts(finding));
     // While its statement is on the way, the target may differ between replicas.
-    let is_swapping = slot.is_some_and(|slot| slot.record.phase != Phase::Prepared);
+    let is_swapping = stored.is_some_and(|stored| stored.record.phase != Phase::Prepared);
     for (topic, findings) in &mut examined.against {
         findings.retain(|finding| match topic {
             Topic::History => history.as_ref() != Some(finding),
@@ -181,28 +183,28 @@ fn take_reviewed(examined: &mut Examined) -> Vec<Finding> {
 }
 
 /// Judges the record, the tables and preflight; a pass stops at the first thing that stands against it. `owner_gone`: C-11, of
-/// the slot's owner. `preflight`: what was read of [`crate::admission::preflight::Subject::seen`], admissible or not.
+/// the record's owner. `preflight`: what was read of [`crate::admission::preflight::Subject::seen`], admissible or not.
 pub fn review(
     intent: &Intent,
     read: &AuthorityRead,
     owner_gone: Option<bool>,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
     preflight: Option<&PreflightAnswer>,
 ) -> Review {
     let mut facts = Facts::default();
-    (facts.members, facts.preflight) = (Some(answer.clone()), preflight.cloned());
+    (facts.replicas, facts.preflight) = (Some(answer.clone()), preflight.cloned());
     preview(intent, false, (Some(read), owner_gone), &facts).review
 }
 
 /// As [`crate::driver::Driver`] takes it: own, foreign or free.
 fn standing(
     intent: &Intent,
-    slot: Option<&Slot>,
+    stored: Option<&StoredRecord>,
     owner_gone: Option<bool>,
     findings: &mut Vec<Finding>,
 ) -> Standing {
-    let Some(slot) = slot else { return Standing::Free };
-    let record = &slot.record;
+    let Some(stored) = stored else { return Standing::Free };
+    let record = &stored.record;
     let own = record.operation == intent.operation;
     let listed = record.payload.recent.iter().rev().find(|r| r.operation == intent.operation);
     let ending = match (own, record.phase) {
@@ -228,22 +230,22 @@ fn standing(
         return Standing::Free;
     }
     if own {
-        findings.push(under_way(slot));
+        findings.push(under_way(stored));
         return Standing::UnderWay;
     }
-    findings.push(held_against(slot, &intent.owner));
+    findings.push(held_against(stored, &intent.owner));
     Standing::Held
 }
 
-/// The target no longer is what a completed operation published, or not every member could say (H-2).
-pub(crate) fn drifted(slot: &Slot, answer: &MembersAnswer) -> Option<Finding> {
-    let payload = &slot.record.payload;
+/// The target no longer is what a completed operation published, or not every replica could say (H-2).
+pub(crate) fn drifted(stored: &StoredRecord, answer: &ReplicasAnswer) -> Option<Finding> {
+    let payload = &stored.record.payload;
     let target = &payload.names.target;
-    let is = |member: &MemberAnswer| {
-        let own = slot.record.tables_of(&member.server_uuid);
-        member.tables.get(target).and_then(|fact| fact.identity()) == Some(&own.desired)
+    let is = |replica: &ReplicaAnswer| {
+        let own = stored.record.tables_of(&replica.server_uuid);
+        replica.tables.get(target).and_then(|fact| fact.identity()) == Some(&own.desired)
     };
-    if answer.members.iter().all(is) {
+    if answer.replicas.iter().all(is) {
         return read_failures(&answer.failures).map(|unread| {
             let message = format!(
                 "{}; so the operator cannot confirm that every replica still serves the published table",
@@ -256,9 +258,9 @@ pub(crate) fn drifted(slot: &Slot, answer: &MembersAnswer) -> Option<Finding> {
     Some(Rule::H2.blocks(ErrorCode::IdentityDrift, message))
 }
 
-fn under_way(slot: &Slot) -> Finding {
+fn under_way(stored: &StoredRecord) -> Finding {
     let message =
-        format!("this publication already holds the Keeper record ({}); see its status", slot.record.phase);
+        format!("this publication already holds the Keeper record ({}); see its status", stored.record.phase);
     Rule::C8.waits(ErrorCode::AuthorityConflict, message).because(FindingCause::AlreadyRunning)
 }
 
@@ -268,59 +270,59 @@ pub(crate) fn expired(intent: &Intent) -> Option<Finding> {
     intent.deadline_passed.then(|| Rule::Api.blocks(ErrorCode::AdmissionDeadline, message))
 }
 
-/// Who holds the slot, for people (C-8).
-pub(crate) fn held_by(slot: &Slot) -> Finding {
-    let payload = &slot.record.payload;
-    let holder = match slot.record.is_move() {
-        true if slot.record.is_transition() => {
+/// Who holds the record, for people (C-8).
+pub(crate) fn held_by(stored: &StoredRecord) -> Finding {
+    let payload = &stored.record.payload;
+    let holder = match stored.record.is_move() {
+        true if stored.record.is_transition() => {
             format!("a change of placement for {}/{}", payload.owner.namespace, payload.owner.name)
         }
         true => format!("the expiry, rollback or pruning of {}", payload.names.candidate),
         false => format!("{}/{}", payload.owner.namespace, payload.owner.name),
     };
-    held(slot, &holder, "")
+    held(stored, &holder, "")
 }
 
 /// The same for an object that may have the holder's name, because it was created again.
-pub(crate) fn held_against(slot: &Slot, asking: &Owner) -> Finding {
-    let owner = &slot.record.payload.owner;
+pub(crate) fn held_against(stored: &StoredRecord, asking: &Owner) -> Finding {
+    let owner = &stored.record.payload.owner;
     let is_namesake = (&owner.namespace, &owner.name) == (&asking.namespace, &asking.name);
     let holder = match is_namesake {
         true => "an earlier object with this name".to_owned(),
         false => format!("{}/{}", owner.namespace, owner.name),
     };
-    if slot.record.is_move() || owner.uid == asking.uid {
-        return held_by(slot);
+    if stored.record.is_move() || owner.uid == asking.uid {
+        return held_by(stored);
     }
     // `plan` may be unable to read which Kubernetes cluster it runs in.
     if owner.kube_uid == asking.kube_uid || asking.kube_uid.is_empty() {
-        return held(slot, &holder, "");
+        return held(stored, &holder, "");
     }
-    let next = match slot.record.phase {
+    let next = match stored.record.phase {
         Phase::Prepared => "; if that cluster is lost, the operator goes on by itself after a minute",
         _ => {
             "; if that cluster is lost, the operator finishes a set, or with `recovery: Automatic` any swap, after a minute; otherwise run `repair` with --cluster, --database and --target"
         }
     };
-    held(slot, &format!("{holder} in another Kubernetes cluster"), next)
+    held(stored, &format!("{holder} in another Kubernetes cluster"), next)
 }
 
-fn held(Slot { record, .. }: &Slot, holder: &str, next: &str) -> Finding {
+fn held(StoredRecord { record, .. }: &StoredRecord, holder: &str, next: &str) -> Finding {
     let (operation, phase) = (record.operation.short(), record.phase);
     let message =
         format!("the target's Keeper record is held by {holder} (operation {operation}, {phase}){next}");
     Rule::C8.waits(ErrorCode::AuthorityConflict, message)
 }
 
-/// B-7 (m), C-9, api: what the slot's history and the record's size refuse.
-fn refused(intent: &Intent, slot: Option<&Slot>, bound: Option<Admitted>) -> Option<Finding> {
+/// B-7 (m), C-9, api: what the record's history and size refuse.
+fn refused(intent: &Intent, stored: Option<&StoredRecord>, bound: Option<Admitted>) -> Option<Finding> {
     // A record's size depends on no clock and no token's value.
     let (now, random) = (Now { boot_ms: 0, wall_ms: 0 }, Random([0; 32]));
     match bound {
-        None => intent.check_slot(slot).err(),
-        // A slot that is taken over by C-11 is PREPARED; the next record is as long over a final one.
-        Some(bound) => intent.check_slot(slot).err().or_else(|| {
-            let over = slot.filter(|slot| slot.record.phase.is_final());
+        None => intent.check_record(stored).err(),
+        // A record that is taken over by C-11 is PREPARED; its next version is as long over a final one.
+        Some(bound) => intent.check_record(stored).err().or_else(|| {
+            let over = stored.filter(|stored| stored.record.phase.is_final());
             intent.prepare(over, bound, now, &random).err()
         }),
     }

@@ -19,7 +19,7 @@ use crate::driver::record_read::read_record;
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::inventory::Inventory;
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
-use crate::record::{MemberTables, Recent, Retained, Slot};
+use crate::record::{Recent, ReplicaTables, Retained, StoredRecord};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Names, target_key};
@@ -27,11 +27,11 @@ use crate::types::rule::Rule;
 use std::cmp::Reverse;
 
 pub(super) fn history(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    let Examination { intent, slot, .. } = *it;
+    let Examination { intent, stored, .. } = *it;
     let terms = &intent.terms;
     let generations = it.generations();
     let restored = retention::restored(&intent.names, &terms.retention, &generations).and_then(|kept| {
-        let recorded = kept.zip(slot).map(|(kept, slot)| (kept, &slot.record.payload.inventory));
+        let recorded = kept.zip(stored).map(|(kept, stored)| (kept, &stored.record.payload.inventory));
         recorded
             .map_or(Ok(()), |(kept, inventory)| retention::check_undivided(kept, inventory))
             .map(|()| kept)
@@ -41,9 +41,9 @@ pub(super) fn history(it: &Examination<'_>, found: &mut Examined) -> Result<(), 
         found.names.candidate.clone_from(&kept.name);
     }
     // A superseded rollback has spent its name by moving the table back. That must not keep it from ending.
-    let superseded = terms.retention.restores.and(slot).and_then(|slot| intent.check_newer(slot).err());
+    let superseded = terms.retention.restores.and(stored).and_then(|stored| intent.check_newer(stored).err());
     let ended = terms.rebuild.as_ref().and_then(Gate::ended);
-    let used = intent.check_slot(slot).err().filter(|finding| Some(finding) != superseded.as_ref());
+    let used = intent.check_record(stored).err().filter(|finding| Some(finding) != superseded.as_ref());
     pass_unless(
         [ended, superseded, restored.err(), partitions_in_history(it, kept), used]
             .into_iter()
@@ -58,7 +58,7 @@ fn partitions_in_history(it: &Examination<'_>, kept: Option<&Retained>) -> Optio
     if let Some(fault) = asked.faults(&it.intent.names).into_iter().next() {
         return Some(fault);
     }
-    let Slot { record, version } = it.slot?;
+    let StoredRecord { record, version } = it.stored?;
     if asked.apply() && record.extension.placement.is_some() {
         let message = "partitions: the target has a TablePlacement, so it can be published only as a whole";
         return Some(Rule::T2.blocks(ErrorCode::UnsupportedTopology, message));
@@ -83,8 +83,8 @@ fn partitions_in_history(it: &Examination<'_>, kept: Option<&Retained>) -> Optio
 
 pub(super) fn replicas(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let (declared, restores) = (it.intent.declared_internal_replication, it.intent.terms.retention.restores);
-    found.holders = it.facts.members.clone().ok_or_else(|| Read::Members(admission_ask(&found.names)))?;
-    if let Some(placement) = in_force(it.slot, restores) {
+    found.holders = it.facts.replicas.clone().ok_or_else(|| Read::Replicas(admission_ask(&found.names)))?;
+    if let Some(placement) = in_force(it.stored, restores) {
         found.located = locate(&found.names, (declared, restores.is_some()), &placement, &mut found.holders);
     }
     found.subject = preflight::Subject::seen(&found.names, declared, &found.holders)
@@ -120,8 +120,8 @@ pub(super) fn tables(it: &Examination<'_>, found: &mut Examined) -> Result<(), S
     let mut against = Vec::new();
     // `admit` reports replicas that do not agree on who they are.
     if let Ok(now) = inventory(&names.cluster, intent.declared_internal_replication, holders) {
-        if let Some(slot) = it.slot {
-            let inventories = (&slot.record.payload.inventory, &now);
+        if let Some(stored) = it.stored {
+            let inventories = (&stored.record.payload.inventory, &now);
             against = retention::judge_candidate(names, &it.generations(), inventories, holders);
         }
         let (warnings, writers) = writers(names, &located.others.whole(&now), it.activity());
@@ -175,12 +175,12 @@ pub(super) fn age(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop
 
 pub(super) fn target_writes(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(admitted) = &mut found.admitted else { return Ok(()) };
-    it.keeps_writes(&found.names, &admitted.by_member, &found.warnings)?;
+    it.keeps_writes(&found.names, &admitted.by_replica, &found.warnings)?;
     // A rollback may have to do without a replica, and partitions do not become the live table.
     let is_new_table = it.intent.terms.retention.restores.is_none() && !it.intent.terms.partitions.apply();
     if it.intent.terms.refuses_writes && is_new_table && !it.intent.terms.is_filling() {
         let rebuild = it.intent.terms.rebuild.is_some().then_some(it.intent.operation);
-        admitted.loads = Some(it.writes(&found.names, &admitted.by_member)?.loads(rebuild));
+        admitted.loads = Some(it.writes(&found.names, &admitted.by_replica)?.loads(rebuild));
     }
     Ok(())
 }
@@ -213,7 +213,7 @@ pub(super) fn deadlines(it: &Examination<'_>, found: &mut Examined) -> Result<()
         return Ok(());
     };
     let names = &found.names;
-    if it.parts(names)?.members.iter().all(|(_, its)| its.target.ttls_with_deadline().is_empty()) {
+    if it.parts(names)?.replicas.iter().all(|(_, its)| its.target.ttls_with_deadline().is_empty()) {
         return Ok(());
     }
     let ask = PartitionAsk {
@@ -254,7 +254,7 @@ pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<()
 /// Reads nothing if the table has no references and nobody refers to it. [`checks`] reports the findings.
 pub(super) fn references(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(admitted) = &mut found.admitted else { return Ok(()) };
-    let standing = it.slot.map(|slot| references::Standing::of(&slot.record));
+    let standing = it.stored.map(|stored| references::Standing::of(&stored.record));
     let survey =
         Survey::new(&found.names, &it.intent.terms, &admitted.inventory, standing.unwrap_or_default());
     let assessed = complete(survey, it.intent, it.facts)?.assess(it.intent.terms.checks.measured.as_ref());
@@ -298,12 +298,12 @@ impl<'a> Examination<'a> {
     }
 
     fn generations(&self) -> Vec<Retained> {
-        self.slot.map(|slot| slot.record.generations()).unwrap_or_default()
+        self.stored.map(|stored| stored.record.generations()).unwrap_or_default()
     }
 
-    fn writes(&self, names: &Names, tables: &[MemberTables]) -> Result<Writes<'a>, Stop> {
+    fn writes(&self, names: &Names, tables: &[ReplicaTables]) -> Result<Writes<'a>, Stop> {
         let answer = self.facts.creations.as_ref().ok_or_else(|| Read::Creations(names.clone()))?;
-        let loads = self.slot.map(|slot| slot.record.extension.loads.as_slice());
+        let loads = self.stored.map(|stored| stored.record.extension.loads.as_slice());
         Ok(Writes::of(tables, loads.unwrap_or_default(), answer)?)
     }
 
@@ -311,7 +311,7 @@ impl<'a> Examination<'a> {
     pub(super) fn keeps_writes(
         &self,
         names: &Names,
-        tables: &[MemberTables],
+        tables: &[ReplicaTables],
         warnings: &[Finding],
     ) -> Result<(), Stop> {
         let Some(protected) = Protected::by(&self.intent.terms, &self.generations()) else { return Ok(()) };
@@ -362,7 +362,7 @@ pub(super) fn complete(mut survey: Survey, intent: &Intent, facts: &Facts) -> Re
 pub(super) fn standing(intent: &Intent, read: &AuthorityRead) -> Result<references::Standing, Finding> {
     let found = read_record(&Intent { witnessed: None, ..intent.clone() }, read, 0)?;
     found.missing.map_or(Ok(()), Err)?;
-    Ok(found.slot.map(|slot| references::Standing::of(&slot.record)).unwrap_or_default())
+    Ok(found.stored.map(|stored| references::Standing::of(&stored.record)).unwrap_or_default())
 }
 
 /// The warnings about writes in flight, and the findings that hold the publication back (N-2, N-3).

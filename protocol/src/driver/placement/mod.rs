@@ -16,7 +16,7 @@ use crate::admission::activity::ActivityAnswer;
 use crate::admission::preflight::hidden::hidden_definitions;
 use crate::authority::local::{LocalOrder, LocalOutcome, SyncAsk};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment};
-use crate::driver::verdict::SlotName;
+use crate::driver::verdict::RecordName;
 use crate::placement::{Aim, At, Proofs, Round, Situation, Subject, Survey, evidence, planned};
 use crate::record::Owner;
 use crate::sql::local::Local;
@@ -39,7 +39,7 @@ const SYNC_DOUBLINGS_MAX: u32 = 4;
 #[derive(Debug, Clone)]
 pub struct Request {
     /// The target.
-    pub slot: SlotName,
+    pub stored: RecordName,
     /// Whom the record names while the transition holds it.
     pub owner: Owner,
     /// What is to be.
@@ -50,8 +50,8 @@ pub struct Request {
 
 impl Request {
     /// A request that may open a transition.
-    pub fn new(slot: SlotName, owner: Owner, goal: Goal) -> Self {
-        Self { slot, owner, goal, may_open: true }
+    pub fn new(stored: RecordName, owner: Owner, goal: Goal) -> Self {
+        Self { stored, owner, goal, may_open: true }
     }
 }
 
@@ -70,7 +70,7 @@ pub struct Remembered {
 pub struct Ports<'a, C, K, D, E> {
     /// KeeperMap.
     pub control: &'a C,
-    /// Facts about members, and syncs.
+    /// Facts about replicas, and syncs.
     pub catalog: &'a K,
     /// Statements for single servers.
     pub ddl: &'a D,
@@ -96,7 +96,7 @@ pub async fn pass<C: ControlTable, K: Catalog, D: Ddl, E: Environment>(
     stopping: impl Fn() -> bool,
 ) -> Outcome {
     let mut outcome = Outcome::new();
-    let mut held = match Held::read(&request.slot, ports.control).await {
+    let mut held = match Held::read(&request.stored, ports.control).await {
         Ok(held) => held,
         Err(finding) => return outcome.stopped_by(finding).paced(remembered),
     };
@@ -109,8 +109,8 @@ pub async fn pass<C: ControlTable, K: Catalog, D: Ddl, E: Environment>(
             Ok(false) => break,
             Err(finding) => {
                 // A publication may have begun since the record was read, and half a swap looks like a broken table.
-                let moved =
-                    finding.severity == Severity::Block && held.has_moved(&request.slot, ports.control).await;
+                let moved = finding.severity == Severity::Block
+                    && held.has_moved(&request.stored, ports.control).await;
                 outcome = outcome.stopped_by(if moved { super::cas::conflict() } else { finding });
                 break;
             }
@@ -125,9 +125,9 @@ pub async fn preview<C: ControlTable, K: Catalog>(
     control: &C,
     catalog: &K,
 ) -> Result<Preview, Finding> {
-    let held = Held::read(&request.slot, control).await?;
+    let held = Held::read(&request.stored, control).await?;
     let (subject, goal) = held.task(request)?;
-    let (inventory, answer) = held.look(&request.slot, &subject, catalog).await?;
+    let (inventory, answer) = held.look(&request.stored, &subject, catalog).await?;
     let survey = Survey::of(&inventory, &subject, &answer, held.open().is_some())?;
     let aim = Aim::of(&goal, &survey, held.placement(), held.open())?;
     let view = View::of(&survey, &aim, &held.transition(&survey, &aim));
@@ -156,7 +156,7 @@ impl<C: ControlTable, K: Catalog, D: Ddl, E: Environment> Run<'_, '_, C, K, D, E
             return Ok(false);
         }
         let (subject, goal) = self.held.task(request)?;
-        let (inventory, answer) = self.held.look(&request.slot, &subject, ports.catalog).await?;
+        let (inventory, answer) = self.held.look(&request.stored, &subject, ports.catalog).await?;
         let survey = Survey::of(&inventory, &subject, &answer, self.held.open().is_some())?;
         let aim = Aim::of(&goal, &survey, self.held.placement(), self.held.open())?;
         let activity = match Situation::needs_activity(&survey, &aim) {
@@ -164,9 +164,9 @@ impl<C: ControlTable, K: Catalog, D: Ddl, E: Environment> Run<'_, '_, C, K, D, E
             false => ActivityAnswer::default(),
         };
         // V-3: a view whose definition is hidden may write to the copy that is about to go.
-        hidden_definitions(activity.members.iter().flat_map(|its| &its.hidden)).map_or(Ok(()), Err)?;
+        hidden_definitions(activity.replicas.iter().flat_map(|its| &its.hidden)).map_or(Ok(()), Err)?;
         let transition = self.held.transition(&survey, &aim);
-        let operation = self.held.operation(&request.slot, &ports.environment.random());
+        let operation = self.held.operation(&request.stored, &ports.environment.random());
         let unique = Subject::unique(operation, transition.round);
         let situation = Situation {
             survey: &survey,

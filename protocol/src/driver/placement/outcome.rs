@@ -2,7 +2,7 @@
 
 use super::Remembered;
 use crate::authority::local::LocalOutcome;
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::placement::{Aim, Planned, Round, Survey};
 use crate::record::Transition;
 use crate::sql::local::Local;
@@ -46,17 +46,17 @@ pub enum State {
 /// Where the table is, and where it is going.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct View {
-    /// The members that answered and have the live table.
-    pub holders: Vec<Member>,
-    /// The members that are to hold it.
-    pub wanted: Vec<Member>,
-    /// The other members that have a copy.
-    pub surplus: Vec<Member>,
-    /// What the wanted members still have to fetch.
+    /// The replicas that answered and have the live table.
+    pub holders: Vec<Replica>,
+    /// The replicas that are to hold it.
+    pub wanted: Vec<Replica>,
+    /// The other replicas that have a copy.
+    pub surplus: Vec<Replica>,
+    /// What the wanted replicas still have to fetch.
     pub bytes_to_fetch: u64,
     /// The open transition.
     pub operation: Option<Digest>,
-    /// J-1: what a `PlacementFinalized` verdict must quote, if there is a member to give up.
+    /// J-1: what a `PlacementFinalized` verdict must quote, if there is a replica to give up.
     pub evidence: Option<Digest>,
 }
 
@@ -91,18 +91,18 @@ pub struct Preview {
 
 impl View {
     pub(super) fn of(survey: &Survey<'_>, aim: &Aim, transition: &Transition) -> Self {
-        let those = |test: &dyn Fn(&Member) -> bool| -> Vec<Member> {
-            survey.inventory.members.iter().filter(|member| test(member)).cloned().collect()
+        let those = |test: &dyn Fn(&Replica) -> bool| -> Vec<Replica> {
+            survey.inventory.replicas.iter().filter(|replica| test(replica)).cloned().collect()
         };
-        let is_wanted = |member: &Member| aim.wanted.contains(&member.server_uuid);
-        let is_silent = |member: &Member| {
-            !survey.answers(&member.server_uuid) && transition.involved.contains(&member.server_uuid)
+        let is_wanted = |replica: &Replica| aim.wanted.contains(&replica.server_uuid);
+        let is_silent = |replica: &Replica| {
+            !survey.answers(&replica.server_uuid) && transition.involved.contains(&replica.server_uuid)
         };
         Self {
-            holders: those(&|member| survey.serves(&member.server_uuid)),
+            holders: those(&|replica| survey.serves(&replica.server_uuid)),
             wanted: those(&is_wanted),
-            surplus: those(&|member| {
-                !is_wanted(member) && (survey.has_copy(&member.server_uuid) || is_silent(member))
+            surplus: those(&|replica| {
+                !is_wanted(replica) && (survey.has_copy(&replica.server_uuid) || is_silent(replica))
             }),
             bytes_to_fetch: survey.bytes_to_fetch(&aim.wanted),
             operation: None,
@@ -168,12 +168,12 @@ pub(super) fn verb(statement: &Local) -> &'static str {
 }
 
 /// What a statement's answer means. Whatever it is, the next round goes by the tables.
-pub(super) fn failure(verb: &str, member: &str, sent: LocalOutcome) -> Finding {
+pub(super) fn failure(verb: &str, replica: &str, sent: LocalOutcome) -> Finding {
     let LocalOutcome::Failed(code) = sent else {
-        let message = format!("{member} did not answer a {verb}; the operator will read its tables again");
+        let message = format!("{replica} did not answer a {verb}; the operator will read its tables again");
         return Rule::V2.waits(ErrorCode::EndpointUnavailable, message);
     };
-    let failed = |then: &str| format!("{verb} failed on {member}: {}; {then}", server_error(code));
+    let failed = |then: &str| format!("{verb} failed on {replica}: {}; {then}", server_error(code));
     match code {
         ACCESS_DENIED => Rule::V1.blocks(ErrorCode::AccessDenied, failed(LACKS_GRANT)),
         TABLE_SIZE_EXCEEDS_MAX_DROP_SIZE_LIMIT => {

@@ -9,9 +9,9 @@ use crate::driver::cas;
 use crate::driver::intent::{check_size, too_many_fences};
 use crate::driver::ports::ControlTable;
 use crate::observation::generation::GenerationIdentity;
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::placement::{Round, Situation, Survey};
-use crate::record::{Extension, MemberTables, Owner, Placement, Record, Transition};
+use crate::record::{Extension, Owner, Placement, Record, ReplicaTables, Transition};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -78,13 +78,13 @@ impl Change {
         random: &Random,
     ) -> Result<Record, Finding> {
         let tables = bound_tables(held, survey)?;
-        let open = held.slot.as_ref().filter(|_| held.open().is_some());
+        let open = held.stored.as_ref().filter(|_| held.open().is_some());
         let mut record = match open {
-            Some(slot) => slot.record.clone(),
+            Some(stored) => stored.record.clone(),
             None => self.first(held, request, (survey, &tables[0].desired), now, random)?,
         };
-        if let Some(slot) = &held.slot {
-            record.extension.realign(&slot.record.payload.inventory, survey.inventory);
+        if let Some(stored) = &held.stored {
+            record.extension.realign(&stored.record.payload.inventory, survey.inventory);
         }
         record.phase = self.phase;
         record.payload.owner = self.owner.clone().unwrap_or_else(|| record.payload.owner.clone());
@@ -95,7 +95,7 @@ impl Change {
         let nonce = Some(Digest::of_bytes(&random.0));
         record.extension.transition = Some(Box::new(Transition { nonce, ..self.transition.clone() }));
         if open.is_none() {
-            let largest = Placement { holders: survey.inventory.members.clone(), ..Placement::default() };
+            let largest = Placement { holders: survey.inventory.replicas.clone(), ..Placement::default() };
             record.extension.placement = Some(Box::new(largest));
             check_size(&record)?;
         }
@@ -107,18 +107,18 @@ impl Change {
     fn first(
         &self,
         held: &Held,
-        Request { slot: name, owner, .. }: &Request,
+        Request { stored: name, owner, .. }: &Request,
         (survey, desired): (&Survey<'_>, &GenerationIdentity),
         now: Now,
         random: &Random,
     ) -> Result<Record, Finding> {
-        let last = held.slot.as_ref();
-        let fenced = last.map(|slot| slot.record.fences()).unwrap_or_default();
+        let last = held.stored.as_ref();
+        let fenced = last.map(|stored| stored.record.fences()).unwrap_or_default();
         // A transition fences no name itself, so it needs no free place.
         if fenced.len() > FENCED_NAMES_MAX {
             return Err(too_many_fences(fenced.len()));
         }
-        let retained = last.map(|slot| slot.record.generations()).unwrap_or_default();
+        let retained = last.map(|stored| stored.record.generations()).unwrap_or_default();
         if retained.len() > RETAINED_MAX {
             return Err(
                 Rule::R5.waits(ErrorCode::AuthorityConflict, "the oldest retained table expires first")
@@ -129,38 +129,38 @@ impl Change {
         // A transition queues no statement, so its record stores no timeout.
         let deadlines = Deadlines { statement_timeout_ms: 0 };
         let intent = name.intent(owner.clone(), deadlines).for_move(self.operation, candidate);
-        behind_the_fence(&held.facades)?;
+        behind_the_fence(&held.control_tables)?;
         let first = intent.first_record(last, survey.inventory.clone(), desired.clone(), now, random);
         let transition = Some(Box::new(self.transition.clone()));
-        let references = last.map(|slot| slot.record.references_after()).unwrap_or_default();
-        let spans = last.map(|slot| slot.record.spans()).unwrap_or_default();
-        let loads = last.map(|slot| slot.record.extension.loads.clone()).unwrap_or_default();
+        let references = last.map(|stored| stored.record.references_after()).unwrap_or_default();
+        let spans = last.map(|stored| stored.record.spans()).unwrap_or_default();
+        let loads = last.map(|stored| stored.record.extension.loads.clone()).unwrap_or_default();
         let extension = Extension { retained, transition, references, spans, loads, ..Extension::default() };
         Ok(Record { extension, ..first })
     }
 }
 
-/// The live table on each member. One without it keeps the identity that it had, or gets that of its shard.
-fn bound_tables(held: &Held, survey: &Survey<'_>) -> Result<Vec<MemberTables>, Finding> {
-    let members = &survey.inventory.members;
-    let before = |member: &Member| {
-        let record = &held.slot.as_ref()?.record;
-        let MemberTables { predecessor, desired } = record.tables_of(&member.server_uuid);
+/// The live table on each replica. One without it keeps the identity that it had, or gets that of its shard.
+fn bound_tables(held: &Held, survey: &Survey<'_>) -> Result<Vec<ReplicaTables>, Finding> {
+    let replicas = &survey.inventory.replicas;
+    let before = |replica: &Replica| {
+        let record = &held.stored.as_ref()?.record;
+        let ReplicaTables { predecessor, desired } = record.tables_of(&replica.server_uuid);
         Some(
             predecessor
                 .filter(|_| matches!(record.phase, Phase::Released | Phase::Abandoned))
                 .unwrap_or(desired),
         )
     };
-    let anywhere = members.iter().find_map(|member| survey.identities(member)[1]);
-    let of = |member: &Member| {
+    let anywhere = replicas.iter().find_map(|replica| survey.identities(replica)[1]);
+    let of = |replica: &Replica| {
         let is_target = survey.subject.candidate.is_none();
-        let [own, in_shard] = survey.identities(member).map(|found| found.filter(|_| is_target));
-        let kept = before(member).filter(|old| in_shard.is_none_or(|table| table.replicates_with(old)));
+        let [own, in_shard] = survey.identities(replica).map(|found| found.filter(|_| is_target));
+        let kept = before(replica).filter(|old| in_shard.is_none_or(|table| table.replicates_with(old)));
         let desired = own.cloned().or(kept).or_else(|| in_shard.or(anywhere).cloned())?;
-        Some(MemberTables { predecessor: None, desired })
+        Some(ReplicaTables { predecessor: None, desired })
     };
-    let tables = members.iter().map(of).collect::<Option<Vec<_>>>().filter(|tables| !tables.is_empty());
+    let tables = replicas.iter().map(of).collect::<Option<Vec<_>>>().filter(|tables| !tables.is_empty());
     tables.ok_or_else(|| Rule::V1.blocks(ErrorCode::TargetInvalid, "table: no replica has it"))
 }
 
@@ -174,8 +174,8 @@ impl Held {
         now: Now,
     ) -> Result<Vec<LocalPermit>, Unverified> {
         let write = Write { record, orders };
-        let written = cas::write(control, &self.server, self.slot.as_ref(), write, now).await?;
-        self.slot = Some(written.slot);
+        let written = cas::write(control, &self.server, self.stored.as_ref(), write, now).await?;
+        self.stored = Some(written.stored);
         Ok(written.local)
     }
 }

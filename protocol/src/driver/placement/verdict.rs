@@ -3,7 +3,7 @@
 use super::look::Held;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
 use crate::driver::verdict::outcome::already_applied;
-use crate::driver::verdict::{Outcome, SlotName, wait};
+use crate::driver::verdict::{Outcome, RecordName, wait};
 use crate::driver::{Memory, cas};
 use crate::placement::{Subject, Survey, evidence, give_up};
 use crate::record::VerdictNote;
@@ -32,7 +32,7 @@ impl Finalize {
 
 /// Runs one pass over the verdict.
 pub async fn finalize(
-    name: &SlotName,
+    name: &RecordName,
     verdict: &Finalize,
     memory: &mut Memory,
     (control, catalog, environment): (&impl ControlTable, &impl Catalog, &impl Environment),
@@ -47,7 +47,7 @@ pub async fn finalize(
 }
 
 async fn store(
-    name: &SlotName,
+    name: &RecordName,
     verdict: &Finalize,
     control: &impl ControlTable,
     catalog: &impl Catalog,
@@ -55,9 +55,9 @@ async fn store(
 ) -> Result<Outcome, Finding> {
     let stale = |message: &str| Rule::J1.blocks(ErrorCode::VerdictStale, message);
     let mut held = Held::read(name, control).await?;
-    let slot = held.slot.clone().ok_or_else(|| stale("this target has no Keeper record"))?;
-    let mut record = slot.record.clone();
-    if let Some(outcome) = already_applied(&slot, &verdict.uid) {
+    let stored = held.stored.clone().ok_or_else(|| stale("this target has no Keeper record"))?;
+    let mut record = stored.record.clone();
+    if let Some(outcome) = already_applied(&stored, &verdict.uid) {
         return Ok(outcome);
     }
     let open = held.open().filter(|_| record.operation == verdict.operation).cloned();
@@ -79,7 +79,7 @@ async fn store(
     record.note_once(&note, now.wall_ms);
     record.payload.updated_ms = now.wall_ms;
     match held.write(record, Vec::new(), control, now).await {
-        Ok(_) => Ok(Outcome::Applied(Box::new(held.slot.unwrap_or(slot)))),
+        Ok(_) => Ok(Outcome::Applied(Box::new(held.stored.unwrap_or(stored)))),
         Err(why) => cas::reason_to_wait(why).map_or(Ok(Outcome::Halted), Err),
     }
 }

@@ -14,9 +14,9 @@ use crate::driver::ports::{Beside, Order, SendOutcome};
 use crate::observation::backlog::Backlog;
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
-use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
 use crate::observation::queue::QueueRow;
+use crate::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use crate::record::{Owner, VersionedRow};
 use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 
@@ -26,12 +26,12 @@ pub enum PortCall {
     /// Reads the Keeper record with this key on every replica.
     ReadRecord(String),
     /// Reads tables on every replica.
-    Members {
-        ask: MembersAsk,
+    Replicas {
+        ask: ReplicasAsk,
         beside: Beside,
     },
-    /// Reads only as much of the tables as shows what a statement has done. The answer is `Members`.
-    States(MembersAsk),
+    /// Reads only as much of the tables as shows what a statement has done. The answer is `Replicas`.
+    States(ReplicasAsk),
     Database(DatabaseAsk),
     Partitions(PartitionAsk),
     Contents(ContentAsk),
@@ -64,8 +64,8 @@ pub enum PortCall {
 }
 
 impl PortCall {
-    pub(crate) fn members(ask: MembersAsk) -> Self {
-        Self::Members { ask, beside: Beside::default() }
+    pub(crate) fn replicas(ask: ReplicasAsk) -> Self {
+        Self::Replicas { ask, beside: Beside::default() }
     }
 }
 
@@ -75,8 +75,8 @@ pub enum PortAnswer {
     /// Starts the pass, or continues one that a set has stopped.
     Begin,
     Record(AuthorityRead),
-    Members {
-        members: MembersAnswer,
+    Replicas {
+        replicas: ReplicasAnswer,
         activity: Option<ActivityAnswer>,
         /// The answers that later steps would otherwise ask for.
         further: Vec<Answer>,

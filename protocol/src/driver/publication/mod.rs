@@ -104,11 +104,11 @@ impl Driver {
                     return observe::database::through_log(&self.pass, call);
                 }
                 Then::ReadRecord(stage) => stage.asks(PortCall::ReadRecord(pass.intent.key().to_string())),
-                Then::Take(slot, admitted) => prepare::take(pass, slot.as_ref(), admitted, tick),
-                Then::Prepared(slot) => prepare::prepared(pass, slot, tick),
-                Then::Release(slot, why) => prepare::give_back(&slot, why, tick),
+                Then::Take(stored, admitted) => prepare::take(pass, stored.as_ref(), admitted, tick),
+                Then::Prepared(stored) => prepare::prepared(pass, stored, tick),
+                Then::Release(stored, why) => prepare::give_back(&stored, why, tick),
                 Then::Write(update) => update.begin(pass, tick),
-                Then::Observe(slot) => Observing::begin(pass, slot, tick),
+                Then::Observe(stored) => Observing::begin(pass, stored, tick),
                 Then::HoldBack => {
                     pass.hold(if tick.stopping { Held::Stopping } else { Held::Suspended }, tick)
                 }

@@ -1,8 +1,8 @@
 //! What the stages of a pass share: the request, the record as it was last seen, and the report so far.
 
-use super::record_read::{self, SlotRead};
+use super::record_read::{self, StoredRead};
 use super::{End, Memory, Met, PortCall, Progress, Report, Retries, Tick};
-use crate::authority::control_table::FacadeSeen;
+use crate::authority::control_table::ControlTableSeen;
 use crate::authority::read::AuthorityRead;
 use crate::driver::due::Upkeep;
 use crate::driver::intent::Intent;
@@ -12,8 +12,8 @@ use crate::driver::publication::admit::upkeep::Chores;
 use crate::driver::publication::in_set::gates::InSet;
 use crate::driver::publication::observe::Observed;
 use crate::observation::inventory::Inventory;
-use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
-use crate::record::{Extension, Slot};
+use crate::observation::replicas::{ReplicaAnswer, ReplicasAnswer, ReplicasAsk, Scope};
+use crate::record::{Extension, StoredRecord};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::{CorrelationToken, ServerUuid};
@@ -27,13 +27,13 @@ pub(crate) struct Pass {
     pub(super) memory: Memory,
     pub(crate) retries: Retries,
     /// The record that the next write replaces.
-    pub(super) seen_slot: Option<Slot>,
+    pub(super) seen_record: Option<StoredRecord>,
     /// Of the last read or write, even if the pass does not go on with that record. The conclusion shows it.
     pub(crate) extension: Extension,
     /// The server to write to: one that answered in this pass.
     pub(super) server: Option<ServerUuid>,
     /// The control table on each replica, as the last read of the record showed it (B-5).
-    pub(super) facades: Vec<(ServerUuid, FacadeSeen)>,
+    pub(super) control_tables: Vec<(ServerUuid, ControlTableSeen)>,
     pub(super) dispatched: u32,
     pub(crate) admission: Admission,
     pub(crate) chores: Chores,
@@ -54,10 +54,10 @@ impl Pass {
             upkeep: None,
             memory,
             retries: Retries::default(),
-            seen_slot: None,
+            seen_record: None,
             extension: Extension::default(),
             server: None,
-            facades: Vec::new(),
+            control_tables: Vec::new(),
             dispatched: 0,
             admission: Admission::default(),
             chores: Chores::default(),
@@ -81,8 +81,8 @@ impl Pass {
     }
 
     /// The record's owner is an object of another Kubernetes cluster.
-    pub(crate) fn is_foreign(&self, slot: &Slot) -> bool {
-        slot.record.payload.owner.kube_uid != self.intent.owner.kube_uid
+    pub(crate) fn is_foreign(&self, stored: &StoredRecord) -> bool {
+        stored.record.payload.owner.kube_uid != self.intent.owner.kube_uid
     }
 
     /// The tables whose records must be held while this one is published (U-3). Known once it has passed its checks.
@@ -90,8 +90,8 @@ impl Pass {
         self.intent.terms.guests.iter().chain(&self.admission.guests).cloned().collect()
     }
 
-    pub(super) fn ask(&self, names: Vec<String>) -> MembersAsk {
-        MembersAsk {
+    pub(super) fn ask(&self, names: Vec<String>) -> ReplicasAsk {
+        ReplicasAsk {
             scope: Scope::Each,
             cluster: self.intent.names.cluster.clone(),
             database: self.intent.names.database.clone(),
@@ -101,8 +101,8 @@ impl Pass {
         }
     }
 
-    pub(super) fn ask_with_health(&self, names: Vec<String>) -> MembersAsk {
-        MembersAsk { health_of: Some(self.intent.names.target.clone()), ..self.ask(names) }
+    pub(super) fn ask_with_health(&self, names: Vec<String>) -> ReplicasAsk {
+        ReplicasAsk { health_of: Some(self.intent.names.target.clone()), ..self.ask(names) }
     }
 
     /// The call that looks for these statements in the DDL queue, on any server.
@@ -110,7 +110,7 @@ impl Pass {
         PortCall::Scan { cluster: self.intent.names.cluster.clone(), tokens, server: None }
     }
 
-    pub(super) fn inventory(&self, answer: &MembersAnswer) -> Result<Inventory, Finding> {
+    pub(super) fn inventory(&self, answer: &ReplicasAnswer) -> Result<Inventory, Finding> {
         crate::admission::inventory(
             &self.intent.names.cluster,
             self.intent.declared_internal_replication,
@@ -123,35 +123,35 @@ impl Pass {
         format!("database: {}", self.intent.names.database)
     }
 
-    pub(super) fn judge(&mut self, read: &AuthorityRead, tick: &Tick) -> Result<SlotRead, Finding> {
+    pub(super) fn judge(&mut self, read: &AuthorityRead, tick: &Tick) -> Result<StoredRead, Finding> {
         let found = record_read::read_record_at(&self.intent, read, &mut self.memory, tick.now)?;
-        let record = found.slot.as_ref().map(|slot| &slot.record);
+        let record = found.stored.as_ref().map(|stored| &stored.record);
         self.server = Some(found.server.clone());
-        self.facades.clone_from(&found.facades);
+        self.control_tables.clone_from(&found.control_tables);
         self.extension = record.map(|record| record.extension.clone()).unwrap_or_default();
-        self.set.note(found.slot.as_ref());
+        self.set.note(found.stored.as_ref());
         self.retries.refused.take_if(|(refusal, _)| !record.is_some_and(|record| refusal.is_open_in(record)));
         Ok(found)
     }
 
-    pub(super) fn note_written(&mut self, slot: &Slot) {
-        self.extension.clone_from(&slot.record.extension);
-        self.seen_slot = Some(slot.clone());
-        self.set.note(Some(slot));
+    pub(super) fn note_written(&mut self, stored: &StoredRecord) {
+        self.extension.clone_from(&stored.record.extension);
+        self.seen_record = Some(stored.clone());
+        self.set.note(Some(stored));
     }
 
     /// The wait counts from this observer's first read of the version (D-5).
-    pub(crate) fn remember(&mut self, slot: &Slot, tick: &Tick) {
-        if self.memory.seen.is_none_or(|(version, _)| version != slot.version) {
-            self.memory.seen = Some((slot.version, tick.now.boot_ms));
+    pub(crate) fn remember(&mut self, stored: &StoredRecord, tick: &Tick) {
+        if self.memory.seen.is_none_or(|(version, _)| version != stored.version) {
+            self.memory.seen = Some((stored.version, tick.now.boot_ms));
             self.memory.attempt = 0;
             self.memory.trouble_since = None;
         }
     }
 
-    pub(super) fn note_versions(&mut self, answer: &MembersAnswer) {
-        let version = |m: &MemberAnswer| (m.server_uuid.clone(), m.server_version.clone());
-        self.report.server_versions.extend(answer.members.iter().map(version));
+    pub(super) fn note_versions(&mut self, answer: &ReplicasAnswer) {
+        let version = |m: &ReplicaAnswer| (m.server_uuid.clone(), m.server_version.clone());
+        self.report.server_versions.extend(answer.replicas.iter().map(version));
     }
 
     /// The latest writers replace those seen at admission. They come first, because a status cuts long lists.

@@ -24,7 +24,7 @@ use crate::driver::publication::observe::Observing;
 use crate::driver::publication::observe::overdue::Diagnosing;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::repair::new_table::NewTableCheck;
-use crate::record::Slot;
+use crate::record::StoredRecord;
 use crate::types::finding::Finding;
 
 /// The stage whose call the shell is performing.
@@ -67,7 +67,7 @@ impl Stage {
         // Admission finds the holders of a placed table by itself.
         if !matches!(self, Self::Admitting(_)) {
             placement::narrow(pass, matches!(self, Self::Moving(_)), &mut reply);
-            if let PortAnswer::Members { members: answer, .. } = &reply {
+            if let PortAnswer::Replicas { replicas: answer, .. } = &reply {
                 pass.note_versions(answer);
             }
         }
@@ -76,14 +76,14 @@ impl Stage {
             (Self::Opening, PortAnswer::Record(read)) => ownership::open(pass, &read, tick),
             (Self::AskingOwner(stage), PortAnswer::OwnerGone(gone)) => stage.resume(pass, gone, tick),
             (Self::OtherSet(stage), reply) => stage.resume(pass, reply, tick),
-            (Self::FirstLook(stage), PortAnswer::Members { members: answer, .. }) => {
+            (Self::FirstLook(stage), PortAnswer::Replicas { replicas: answer, .. }) => {
                 stage.resume(pass, &answer)
             }
-            (Self::LookingBack(stage), PortAnswer::Members { members: answer, .. }) => {
+            (Self::LookingBack(stage), PortAnswer::Replicas { replicas: answer, .. }) => {
                 stage.resume(pass, &answer)
             }
             (Self::Admitting(stage), reply) => stage.resume(pass, reply, tick),
-            (Self::AdmittingGuest, PortAnswer::Members { members: answer, .. }) => {
+            (Self::AdmittingGuest, PortAnswer::Replicas { replicas: answer, .. }) => {
                 guest::resume(pass, &answer)
             }
             (Self::Confirming(stage), PortAnswer::Record(read)) => stage.resume(pass, &read),
@@ -117,13 +117,13 @@ pub(crate) enum Then {
     /// The same for a read of the target's record on every replica.
     ReadRecord(Stage),
     /// Nothing stands against the operation, so it takes the free record.
-    Take(Option<Slot>, Admitted),
+    Take(Option<StoredRecord>, Admitted),
     /// The operation holds the record, and has sent nothing.
-    Prepared(Slot),
+    Prepared(StoredRecord),
     /// The operation frees the record, and then reports the finding.
-    Release(Slot, Option<Finding>),
+    Release(StoredRecord, Option<Finding>),
     Write(Update),
-    Observe(Slot),
+    Observe(StoredRecord),
     /// The pass ends, because the cluster is suspended or the process is stopping.
     HoldBack,
     /// The pass ends. The findings decide whether it counts as waiting or as blocked (F-3).
@@ -132,7 +132,7 @@ pub(crate) enum Then {
 }
 
 impl Then {
-    pub(crate) fn write(from: &Slot, write: impl Into<Write>, after: After) -> Self {
+    pub(crate) fn write(from: &StoredRecord, write: impl Into<Write>, after: After) -> Self {
         Self::Write(Update { from: from.clone(), write: write.into(), after })
     }
 

@@ -93,8 +93,8 @@ pub(super) fn changed(rule: Rule, what: &str) -> Stop {
 }
 
 /// Reads which shard each server belongs to. The publication's admission judges `internal_replication`.
-pub(super) async fn members(port: &impl Tables, names: &Names) -> Result<Inventory, Finding> {
-    inventory(&names.cluster, true, &port.catalog().members(&admission_ask(names)).await)
+pub(super) async fn replicas(port: &impl Tables, names: &Names) -> Result<Inventory, Finding> {
+    inventory(&names.cluster, true, &port.catalog().replicas(&admission_ask(names)).await)
 }
 
 /// Gives each server's shard, and the rows that the snapshot shows of its target (Y-21).
@@ -107,7 +107,7 @@ pub(super) async fn copies(
         let server = snapshot.servers.iter().find(|it| it.uuid == *uuid);
         server.and_then(|it| it.table(&names.database, &names.target)).map_or(0, |it| it.parts.rows())
     };
-    Ok(Copies::of(&members(port, names).await?, rows_on))
+    Ok(Copies::of(&replicas(port, names).await?, rows_on))
 }
 
 /// Gives each copier the lowest block that an insert has not committed yet, in each partition of its sources.

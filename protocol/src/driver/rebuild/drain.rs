@@ -9,6 +9,7 @@ use crate::admission::activity::Inlets;
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::observation::unread::read_failures;
+use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::types::rule::Rule;
 
@@ -37,12 +38,12 @@ async fn read(run: &Run<'_, impl Tables>, background: &Background) -> Step<Under
     let mut all = UnderWay { running: run.port.background_writes(background).await?, queued: Writes::new() };
     let activity = run.port.catalog().activity().await;
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
-    let inlets = Inlets::of(SnapshotRequest::of(&run.record.names).target, &activity.members);
-    for member in &activity.members {
-        let inserts = member.queries.iter().filter(|query| inlets.entered_by(query).is_some());
-        all.running.extend(inserts.map(|query| (member.server_uuid.clone(), query.id.clone())));
-        let queued = member.queued.iter().filter(|insert| inlets.is_end(&insert.table));
-        all.queued.extend(queued.map(|insert| (member.server_uuid.clone(), insert.id.clone())));
+    let inlets = Inlets::of(SnapshotRequest::of(&run.record.names).target, &activity.replicas);
+    for replica in &activity.replicas {
+        let inserts = replica.queries.iter().filter(|query| inlets.entered_by(query).is_some());
+        all.running.extend(inserts.map(|query| (replica.server_uuid.clone(), query.id.clone())));
+        let queued = replica.queued.iter().filter(|insert| inlets.is_end(&insert.table));
+        all.queued.extend(queued.map(|insert| (replica.server_uuid.clone(), insert.id.clone())));
     }
     Ok(all)
 }
@@ -68,7 +69,7 @@ pub(super) async fn deliver_results(run: &mut Run<'_, impl Statements>, survey: 
     send_queued_inserts(run, survey).await?;
     let activity = run.port.catalog().activity().await;
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
-    match activity.members.iter().flat_map(|it| &it.holding).find(|it| queues.contains(it)) {
+    match activity.replicas.iter().flat_map(|it| &it.holding).find(|it| queues.contains(it)) {
         Some(queue) => {
             Err(waits(Rule::Y12, format!("{} has not sent all queued inserts", queue.table)).into())
         }
@@ -85,7 +86,7 @@ pub(super) async fn send_queued_inserts(run: &mut Run<'_, impl Statements>, surv
     };
     let mut queues = Vec::new();
     for server in &survey.snapshot.servers {
-        let is_queue = |it: &&Table| it.engine == "Distributed" && is_due(&it.name);
+        let is_queue = |it: &&Table| it.engine.is_distributed() && is_due(&it.name);
         queues.extend(server.tables.iter().filter(is_queue).map(|table| (server, &table.name)));
     }
     if queues.is_empty() {

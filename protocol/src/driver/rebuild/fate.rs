@@ -6,7 +6,7 @@ use super::stop::Step;
 use crate::driver::cas;
 use crate::driver::intent::{invariant, release};
 use crate::record::rebuild::Ending;
-use crate::record::{self, Record, Slot};
+use crate::record::{self, Record, StoredRecord};
 use crate::types::code::ErrorCode;
 use crate::types::identity::target_key;
 use crate::types::phase::Phase;
@@ -25,7 +25,7 @@ pub(super) enum Fate {
 }
 
 /// Also gives the target's record, if the publication holds it as `Prepared`.
-pub(super) async fn read_fate(run: &Run<'_, impl Statements>) -> Step<(Fate, Option<Slot>)> {
+pub(super) async fn read_fate(run: &Run<'_, impl Statements>) -> Step<(Fate, Option<StoredRecord>)> {
     if matches!(run.record.ending, Some(Ending::Switched { .. })) {
         return Ok((Fate::Switched, None));
     }
@@ -36,7 +36,7 @@ pub(super) async fn read_fate(run: &Run<'_, impl Statements>) -> Step<(Fate, Opt
         .map_err(|error| Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string()))?;
     let is_own = record.extension.rebuild.as_ref().is_some_and(|it| it.uid == run.record.owner.uid);
     if is_own && record.phase == Phase::Prepared {
-        return Ok((Fate::Unchanged, Some(Slot { record, version: found.version })));
+        return Ok((Fate::Unchanged, Some(StoredRecord { record, version: found.version })));
     }
     if is_own && !record.phase.is_final() {
         return Ok((Fate::Dispatched, None));
@@ -56,10 +56,10 @@ pub(super) async fn read_fate(run: &Run<'_, impl Statements>) -> Step<(Fate, Opt
 /// The record no longer says `Sealed`, so only a publication that is `Prepared` already could still dispatch (Y-7).
 pub(super) async fn fence(run: &Run<'_, impl Statements>) -> Step<Fate> {
     let (fate, prepared) = read_fate(run).await?;
-    if let Some(slot) = prepared {
+    if let Some(stored) = prepared {
         let now = run.port.now();
-        let released = release(&slot, now).ok_or_else(invariant)?;
-        cas::write(run.port.control(), run.journal.server(), Some(&slot), released, now).await?;
+        let released = release(&stored, now).ok_or_else(invariant)?;
+        cas::write(run.port.control(), run.journal.server(), Some(&stored), released, now).await?;
     }
     Ok(fate)
 }

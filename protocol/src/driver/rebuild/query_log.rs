@@ -10,6 +10,7 @@ use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::method::Method;
 use crate::rebuild::writers::query_log::{RefusedInserts, Seen, Writer};
 use crate::record::rebuild::{Group, Origin, Rebuild};
+use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -154,7 +155,7 @@ impl Refused {
         }
         let activity = port.catalog().activity().await;
         read_failures(&activity.failures).map_or(Ok(()), Err)?;
-        let inlets = Inlets::of(SnapshotRequest::of(&record.names).target, &activity.members);
+        let inlets = Inlets::of(SnapshotRequest::of(&record.names).target, &activity.replicas);
         for RefusedInserts { query, are_lost, count } in refused {
             let Some(into) = inlets.entered_by(&query) else { continue };
             let mut user = query.user;
@@ -224,8 +225,8 @@ pub(super) async fn hidden_changes(
     // Other engines are copied in whole parts, so the block numbers of an attached one do not matter.
     let mut tables =
         snapshot.servers.iter().flat_map(|it| &it.tables).filter(|it| record.uuids.old.contains(&it.uuid));
-    let is_copied_by_blocks = tables
-        .any(|it| ["MergeTree", "ReplacingMergeTree"].contains(&it.engine.trim_start_matches("Replicated")));
+    let is_copied_by_blocks =
+        tables.any(|it| ["MergeTree", "ReplacingMergeTree"].contains(&it.engine.without_replicated()));
     let is_hidden = |Logged { query, verb, .. }: &Logged| {
         let alters = |table: &String| {
             altered(query).is_some_and(|it| it.database == names.database && it.table == *table)

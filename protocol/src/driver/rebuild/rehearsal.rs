@@ -12,7 +12,7 @@ use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;
 use crate::driver::ports::{Beside, Catalog};
-use crate::observation::members::MembersAnswer;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::observation::unread::read_failures;
 use crate::record::rebuild::Rebuild;
 use crate::types::cause::FindingCause;
@@ -82,18 +82,18 @@ pub(super) async fn time_the_seal(
     let (port, names) = (run.port, &run.record.names);
     let (ask, preflight) = (admission_ask(names), Some(PreflightAsk::of(names, String::new(), None)));
     let beside = Beside { preflight, stored_rows: true, ..Beside::default() };
-    let members = port.catalog().first_reads(&ask, &beside).await.members;
-    check_replicas(&run.record, &Pair::all(names, &snapshot)?, &members)?;
+    let replicas = port.catalog().first_reads(&ask, &beside).await.replicas;
+    check_replicas(&run.record, &Pair::all(names, &snapshot)?, &replicas)?;
     Ok(port.now().boot_ms - begun_ms)
 }
 
 /// Admission leaves this out while the candidate is being filled, and would wait for it in the pause.
-fn check_replicas(record: &Rebuild, everywhere: &[Pair<'_>], answer: &MembersAnswer) -> Result<(), Finding> {
+fn check_replicas(record: &Rebuild, everywhere: &[Pair<'_>], answer: &ReplicasAnswer) -> Result<(), Finding> {
     read_failures(&answer.failures).map_or(Ok(()), Err)?;
-    let member = |pair: &Pair<'_>| answer.members.iter().find(|it| it.server_uuid == pair.server.uuid);
-    let rows = |pair: &Pair<'_>| member(pair)?.count;
+    let replica = |pair: &Pair<'_>| answer.replicas.iter().find(|it| it.server_uuid == pair.server.uuid);
+    let rows = |pair: &Pair<'_>| replica(pair)?.count;
     for pair in everywhere {
-        let health = member(pair).and_then(|it| it.health.as_ref());
+        let health = replica(pair).and_then(|it| it.health.as_ref());
         let why = if pair.sources(record).iter().any(|(_, table)| table.parts.mutating) {
             "it has not finished a mutation of the target".to_owned()
         } else if let Some(field) = health.and_then(|it| unhealthy(it, it.total_replicas)) {

@@ -1,7 +1,6 @@
 //! Keeps a rebuild that has succeeded from undoing later changes when a tool creates its object again (Y-20).
 //!
-//! Each target has a row in the control table with the digests of its last successful rebuilds. The rebuild record cannot hold
-//! them, because older releases refuse a field that they do not know.
+//! Each target has a row in the control table with the digests of its last successful rebuilds.
 
 use super::journal::Journal;
 use super::port::Statements;

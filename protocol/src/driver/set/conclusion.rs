@@ -31,7 +31,7 @@ impl SetConclusion {
     /// Applies to the tables what only the set's object can tell.
     pub(super) fn of(objects: &[&ObjectState], report: Report, mut tables: Vec<Conclusion>) -> Self {
         let object = ObjectState {
-            holds_slot: objects.iter().any(|object| object.holds_slot),
+            holds_record: objects.iter().any(|object| object.holds_record),
             blocked_by: None,
             retry: RetryStatus::default(),
             ..objects.first().map(|first| (*first).clone()).unwrap_or_default()
@@ -56,8 +56,8 @@ impl SetConclusion {
 
 /// A table's object without what only ends the set as a whole.
 pub(super) fn of_table(object: &ObjectState, objects: &[&ObjectState]) -> ObjectState {
-    let holds_slot = objects.iter().any(|object| object.holds_slot);
-    ObjectState { deleted: false, deadline_passed: false, holds_slot, ..object.clone() }
+    let holds_record = objects.iter().any(|object| object.holds_record);
+    ObjectState { deleted: false, deadline_passed: false, holds_record, ..object.clone() }
 }
 
 impl Pass {
@@ -104,8 +104,8 @@ impl Pass {
                 audit.findings.splice(..0, self.finding.clone());
             }
         }
-        let extension = shown.as_ref().map(|slot| slot.record.extension.clone());
-        let mut conclusion = SetConclusion::of(&objects, Report { slot: shown, ..report }, all);
+        let extension = shown.as_ref().map(|stored| stored.record.extension.clone());
+        let mut conclusion = SetConclusion::of(&objects, Report { stored: shown, ..report }, all);
         (conclusion.set.extension, conclusion.set.met) = (extension.unwrap_or_default(), met);
         (conclusion.approval_digest, conclusion.writes) = (self.approval_digest, writes);
         self.tracker.tables = self.tables.into_iter().map(|table| (table.name, table.tracker)).collect();
@@ -116,7 +116,7 @@ impl Pass {
     fn shown(&self) -> Option<usize> {
         let held = self.coordinator.held();
         let is_first = |at: &usize| {
-            let set = self.tables[*at].known.as_ref().and_then(|slot| slot.record.extension.set.as_ref());
+            let set = self.tables[*at].known.as_ref().and_then(|stored| stored.record.extension.set.as_ref());
             set.is_some_and(|set| set.id == self.set && set.first.is_none())
         };
         let has_ended = self.coordinator.ending().is_some();
@@ -150,12 +150,14 @@ impl Pass {
         let idle =
             || Report { memory: table.tracker.memory.clone(), ..Report::of_nothing(End::Waiting, vec![]) };
         let mut report = table.report.take().unwrap_or_else(idle);
-        let own =
-            table.known.as_ref().filter(|slot| is_held || slot.record.operation == table.intent.operation);
-        report.slot = own.cloned();
+        let own = table
+            .known
+            .as_ref()
+            .filter(|stored| is_held || stored.record.operation == table.intent.operation);
+        report.stored = own.cloned();
         report.passed.extend(table.freed);
         report.converged |= is_held;
-        let ruled = report.slot.as_ref().and_then(|slot| slot.record.ruled());
+        let ruled = report.stored.as_ref().and_then(|stored| stored.record.ruled());
         let trouble =
             table.trouble.take().or((undecided && ruled == Some(Phase::Abandoned)).then(not_applied));
         match (ended, trouble) {
@@ -269,7 +271,7 @@ impl Table {
         let mut conclusion =
             self.tracker.after_pass(&object, self.intent.operation, inputs, report, tick.now);
         conclusion.extension =
-            self.known.as_ref().map(|slot| slot.record.extension.clone()).unwrap_or_default();
+            self.known.as_ref().map(|stored| stored.record.extension.clone()).unwrap_or_default();
         self.driver.iter().for_each(|driver| driver.pass.add_to(&mut conclusion));
         conclusion
     }

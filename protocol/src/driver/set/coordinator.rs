@@ -6,7 +6,7 @@
 
 use crate::driver::Gate;
 use crate::driver::standing::{Change, Standing, View, standing};
-use crate::record::{Approval, Commit, Ending, Membership, SetEnding, TakenSlot};
+use crate::record::{Approval, Commit, Ending, Membership, SetEnding, TakenRecord};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::phase::Phase;
@@ -164,16 +164,16 @@ impl Coordinator {
     fn follow_records(&mut self) {
         let mut named = Vec::new();
         for (view, membership) in self.tables.iter().filter_map(|table| self.own(table)) {
-            let listed = membership.commit.iter().filter(|_| !view.phase.is_final()).flat_map(|c| &c.slots);
-            named.extend(membership.first.iter().chain(listed).map(|slot| slot.target.clone()));
+            let listed = membership.commit.iter().filter(|_| !view.phase.is_final()).flat_map(|c| &c.records);
+            named.extend(membership.first.iter().chain(listed).map(|stored| stored.target.clone()));
         }
         for name in &named {
             self.position(name);
         }
     }
 
-    fn find(&self, slot: &TakenSlot) -> Option<usize> {
-        self.tables.iter().position(|table| table.name == slot.target)
+    fn find(&self, stored: &TakenRecord) -> Option<usize> {
+        self.tables.iter().position(|table| table.name == stored.target)
     }
 
     /// The position of the first record of the attempt that took this one, and what it says.
@@ -242,16 +242,16 @@ impl Coordinator {
         self.take(enlisted[0], None)
     }
 
-    fn take(&self, at: usize, first: Option<TakenSlot>) -> Step {
+    fn take(&self, at: usize, first: Option<TakenRecord>) -> Step {
         let guest = self.tables[at].role == Role::Guest;
         Step::Take(at, Membership { id: self.set, guest, first, commit: None })
     }
 
-    fn taken(&self, at: usize) -> Option<TakenSlot> {
+    fn taken(&self, at: usize) -> Option<TakenRecord> {
         let table = &self.tables[at];
         let (view, membership) = self.own(table)?;
         let (target, guest) = (table.name.clone(), membership.guest);
-        Some(TakenSlot { target, fence: view.fence, version: view.version, guest })
+        Some(TakenRecord { target, fence: view.fence, version: view.version, guest })
     }
 
     /// The next step of this pass's attempt; none = it cannot commit.
@@ -276,26 +276,26 @@ impl Coordinator {
             table.run == Run::At(if table.role == Role::Guest { Gate::Taken } else { Gate::Checked })
         };
         let verified = |at: &usize| self.taken(*at).filter(|_| is_ready(&self.tables[*at]));
-        let slots = enlisted.iter().map(verified).collect::<Option<_>>()?;
+        let records = enlisted.iter().map(verified).collect::<Option<_>>()?;
         let approval = self.approved.clone().flatten();
-        Some(Step::Write(first, Change::Commit(Commit { slots, approval, ending: None })))
+        Some(Step::Write(first, Change::Commit(Commit { records, approval, ending: None })))
     }
 
     fn go_forward(&self, first: usize, commit: &Commit) -> Step {
         let mut held = Vec::new();
-        for slot in &commit.slots {
-            let found = self.find(slot).and_then(|at| Some((at, self.tables[at].view.as_ref()?)));
+        for stored in &commit.records {
+            let found = self.find(stored).and_then(|at| Some((at, self.tables[at].view.as_ref()?)));
             // A version from before the attempt would pass for a record that has been freed (S-5).
-            let Some((at, view)) = found.filter(|(_, view)| view.version >= slot.version) else {
+            let Some((at, view)) = found.filter(|(_, view)| view.version >= stored.version) else {
                 return Step::Finish(Outcome::Stale);
             };
-            if view.fence == slot.fence && !view.phase.is_final() {
-                held.push(Held { at, view, guest: slot.guest, run: self.tables[at].run });
+            if view.fence == stored.fence && !view.phase.is_final() {
+                held.push(Held { at, view, guest: stored.guest, run: self.tables[at].run });
             }
         }
         let step = match &commit.ending {
             // Nothing is freed before the second decision, so the first record was read too early.
-            None if held.len() < commit.slots.len() => Some(Step::Finish(Outcome::Stale)),
+            None if held.len() < commit.records.len() => Some(Step::Finish(Outcome::Stale)),
             None => publish(first, &held),
             Some(ending) => end(first, &held, ending),
         };

@@ -10,13 +10,13 @@ use crate::driver::record_read::read_record_at;
 use crate::driver::recreated::earlier_operation;
 use crate::driver::standing::{Change, View, ended};
 use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, unwritten};
-use crate::record::{Membership, SetEnding, Slot};
+use crate::record::{Membership, SetEnding, StoredRecord};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
-use crate::types::limits::SET_SLOTS_MAX;
+use crate::types::limits::SET_RECORDS_MAX;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
@@ -28,7 +28,7 @@ pub(super) struct Table {
     pub(super) driver: Option<Driver>,
     pub(super) report: Option<Report>,
     /// The newest version of the record that the pass has read or written.
-    pub(super) known: Option<Slot>,
+    pub(super) known: Option<StoredRecord>,
     /// The phase in which the coordinator has left the record, if it has freed it.
     pub(super) freed: Option<Phase>,
     /// Why the coordinator could not read or write the record.
@@ -110,7 +110,7 @@ impl Pass {
             Ok(found) => {
                 self.server = Some(found.server);
                 self.coordinator.tables[at].is_read = true;
-                self.learn(at, found.slot);
+                self.learn(at, found.stored);
                 self.recognize();
             }
             Err(finding) => {
@@ -131,10 +131,10 @@ impl Pass {
         }
     }
 
-    fn learn(&mut self, at: usize, found: Option<Slot>) {
-        let (table, Some(slot)) = (&mut self.tables[at], found) else { return };
-        if self.coordinator.learn(at, View::of(&slot), ended(&slot, table.intent.operation)) {
-            table.known = Some(slot);
+    fn learn(&mut self, at: usize, found: Option<StoredRecord>) {
+        let (table, Some(stored)) = (&mut self.tables[at], found) else { return };
+        if self.coordinator.learn(at, View::of(&stored), ended(&stored, table.intent.operation)) {
+            table.known = Some(stored);
         }
     }
 
@@ -146,9 +146,9 @@ impl Pass {
 
     pub(super) fn resume(&mut self, at: usize, ending: Option<SetEnding>) {
         let table = &mut self.tables[at];
-        let Some(slot) = &table.known else { return self.refuse(invariant()) };
-        let intent = intents::recorded(&table.intent, &slot.record);
-        let stage = SetStage::Committed(slot.record.fence_digest(), ending);
+        let Some(stored) = &table.known else { return self.refuse(invariant()) };
+        let intent = intents::recorded(&table.intent, &stored.record);
+        let stage = SetStage::Committed(stored.record.fence_digest(), ending);
         table.start(intent, stage);
     }
 
@@ -170,8 +170,8 @@ impl Pass {
             table.report = Some(report);
         }
         self.coordinator.tables[at].run = gate.map_or(Run::Ended, Run::At);
-        if let Some(slot) = known.as_ref().filter(|it| gate == Some(Gate::Taken) && is_first(it)) {
-            self.tracker.attempts.own = Some(slot.record.fence_digest());
+        if let Some(stored) = known.as_ref().filter(|it| gate == Some(Gate::Taken) && is_first(it)) {
+            self.tracker.attempts.own = Some(stored.record.fence_digest());
         }
         self.learn(at, known);
     }
@@ -206,10 +206,10 @@ impl Pass {
                 self.tables[at].intent.terms.references.new_children = children;
             }
         }
-        let slots = self.coordinator.tables.iter().filter(|table| table.role != Role::Named).count();
-        if slots > SET_SLOTS_MAX {
+        let records = self.coordinator.tables.iter().filter(|table| table.role != Role::Named).count();
+        if records > SET_RECORDS_MAX {
             let message = format!(
-                "references: {slots} tables would have to be held together, {SET_SLOTS_MAX} allowed; publish fewer tables at once, or remove references"
+                "references: {records} tables would have to be held together, {SET_RECORDS_MAX} allowed; publish fewer tables at once, or remove references"
             );
             self.refuse(Rule::S1.blocks(ErrorCode::SpecInvalid, message));
         }
@@ -221,23 +221,28 @@ impl Pass {
     }
 
     /// The server to write to, and the version that the coordinator has judged. None if nothing may be written.
-    pub(super) fn begin_write(&mut self, at: usize, change: &Change, now: Now) -> Option<(ServerUuid, Slot)> {
-        let Some((slot, server)) = self.tables[at].known.as_ref().zip(self.server.clone()) else {
+    pub(super) fn begin_write(
+        &mut self,
+        at: usize,
+        change: &Change,
+        now: Now,
+    ) -> Option<(ServerUuid, StoredRecord)> {
+        let Some((stored, server)) = self.tables[at].known.as_ref().zip(self.server.clone()) else {
             self.refuse(invariant());
             return None;
         };
-        let aborts = *change == Change::Release && is_first(slot);
-        if aborts && !self.tracker.attempts.aborts(slot.record.fence_digest(), now.boot_ms) {
+        let aborts = *change == Change::Release && is_first(stored);
+        if aborts && !self.tracker.attempts.aborts(stored.record.fence_digest(), now.boot_ms) {
             let message = "another operator seems to be publishing the same tables; waiting for it";
             self.refuse(Rule::S2.waits(ErrorCode::CasConflict, message));
             return None;
         }
-        Some((server, slot.clone()))
+        Some((server, stored.clone()))
     }
 
     pub(super) fn written(&mut self, at: usize, change: &Change, result: Result<Verified, Unverified>) {
-        let slot = match result {
-            Ok(written) => written.slot,
+        let stored = match result {
+            Ok(written) => written.stored,
             Err(why) => {
                 self.tables[at].trouble = Some(unwritten(why).unwrap_or_else(invariant));
                 return self.coordinator.fail();
@@ -245,19 +250,19 @@ impl Pass {
         };
         self.writes += 1;
         match (change, &mut self.tables[at]) {
-            (Change::Release | Change::Free(_), table) => table.freed = Some(slot.record.phase),
-            (_, Table { driver: Some(driver), .. }) => driver.decided(&slot),
+            (Change::Release | Change::Free(_), table) => table.freed = Some(stored.record.phase),
+            (_, Table { driver: Some(driver), .. }) => driver.decided(&stored),
             _ => {}
         }
         if matches!(change, Change::Commit(_)) {
             self.tables.iter_mut().filter_map(|table| table.driver.as_mut()).for_each(Driver::committed);
         }
-        self.learn(at, Some(slot));
+        self.learn(at, Some(stored));
     }
 }
 
-fn is_first(slot: &Slot) -> bool {
-    slot.record.extension.set.as_ref().is_some_and(|set| set.first.is_none())
+fn is_first(stored: &StoredRecord) -> bool {
+    stored.record.extension.set.as_ref().is_some_and(|set| set.first.is_none())
 }
 
 impl Table {

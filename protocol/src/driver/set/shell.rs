@@ -41,9 +41,9 @@ pub(super) async fn run(
             }
             Step::Write(at, change) => {
                 let now = env.now();
-                let Some((server, slot)) = pass.begin_write(at, &change, now) else { continue };
-                let next = change.apply(&slot, now);
-                pass.written(at, &change, cas::write(control, &server, Some(&slot), next, now).await);
+                let Some((server, stored)) = pass.begin_write(at, &change, now) else { continue };
+                let next = change.apply(&stored, now);
+                pass.written(at, &change, cas::write(control, &server, Some(&stored), next, now).await);
                 pass.tables[at].freed.into_iter().for_each(|phase| written(at, phase));
                 continue;
             }

@@ -1,15 +1,15 @@
-//! J-4: the facade's binding row, changed by its own CAS.
+//! J-4: the control table's binding row, changed by its own CAS.
 
 use super::outcome::unwritten;
 use super::{Outcome, Ports, agreed_row, wait};
 use crate::admission::inventory;
-use crate::authority::control_table::{BINDING_KEY, FacadeBinding};
+use crate::authority::control_table::{BINDING_KEY, ControlTableBinding};
 use crate::authority::read::AuthorityRead;
 use crate::authority::{Mutation, Unverified};
 use crate::driver::ports::{Catalog, ControlTable};
 use crate::driver::{Memory, cas};
 use crate::observation::inventory::Inventory;
-use crate::observation::members::{MembersAnswer, MembersAsk, Scope};
+use crate::observation::replicas::{ReplicasAnswer, ReplicasAsk, Scope};
 use crate::record::VersionedRow;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -21,7 +21,7 @@ use crate::verdict::{evidence, named_inventory};
 /// A cluster, as a Rebound without target and operation names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClusterName<'a> {
-    /// Root of the facade.
+    /// Root of the control table.
     pub root: RootId,
     /// Cluster name.
     pub cluster: &'a str,
@@ -32,21 +32,20 @@ pub struct ClusterName<'a> {
 /// What a Rebound without target and operation rests on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterInspection {
-    /// The binding row.
     pub binding: VersionedRow,
-    /// Every member, each at its own endpoint.
-    pub members: MembersAnswer,
+    /// Every replica, each at its own endpoint.
+    pub replicas: ReplicasAnswer,
     /// The inventory that they agree on, or why there is none.
     pub inventory: Result<Inventory, Finding>,
 }
 
 impl ClusterInspection {
     pub fn digest(&self) -> Digest {
-        evidence::cluster_digest(&self.binding, &self.members)
+        evidence::cluster_digest(&self.binding, &self.replicas)
     }
 }
 
-/// The binding row and the members as they are now.
+/// The binding row and the replicas as they are now.
 pub async fn look_at_cluster<C, K, D, P, E>(
     name: ClusterName<'_>,
     ports: &Ports<'_, C, K, D, P, E>,
@@ -56,7 +55,7 @@ where
     K: Catalog,
 {
     let (_, binding) = row(name.root, &ports.control.read_all(BINDING_KEY).await)?;
-    let ask = MembersAsk {
+    let ask = ReplicasAsk {
         scope: Scope::Each,
         cluster: name.cluster.to_owned(),
         database: String::new(),
@@ -64,12 +63,12 @@ where
         health_of: None,
         count_of: None,
     };
-    let members = ports.catalog.members(&ask).await;
-    let inventory = inventory(name.cluster, name.declared_internal_replication, &members);
-    Ok(ClusterInspection { binding, members, inventory })
+    let replicas = ports.catalog.replicas(&ask).await;
+    let inventory = inventory(name.cluster, name.declared_internal_replication, &replicas);
+    Ok(ClusterInspection { binding, replicas, inventory })
 }
 
-/// One pass over a Rebound that names no slot. `wanted` is the new inventory's digest.
+/// One pass over a Rebound that names no record. `wanted` is the new inventory's digest.
 pub async fn pass_over_cluster<C, K, D, P, E>(
     name: ClusterName<'_>,
     (wanted, seen): (Digest, Digest),
@@ -90,7 +89,7 @@ where
         Err(finding) => return Outcome::Refused(finding),
     };
     // A lost answer: the row itself tells.
-    if FacadeBinding::of(&named).matches(&afresh.binding.row).is_ok() {
+    if ControlTableBinding::of(&named).matches(&afresh.binding.row).is_ok() {
         return Outcome::Bound;
     }
     if afresh.digest() != seen {
@@ -100,7 +99,7 @@ where
     ensure(name.root, &named, memory, ports).await.unwrap_or(Outcome::Bound)
 }
 
-/// Binds the facade to this inventory, unless it is already; none = it is bound and proved.
+/// Binds the control table to this inventory, unless it is already; none = it is bound and proved.
 pub(super) async fn ensure<C, K, D, P, E>(
     root: RootId,
     inventory: &Inventory,
@@ -110,7 +109,7 @@ pub(super) async fn ensure<C, K, D, P, E>(
 where
     C: ControlTable,
 {
-    let wanted = FacadeBinding::of(inventory);
+    let wanted = ControlTableBinding::of(inventory);
     let (server, found) = match row(root, &ports.control.read_all(BINDING_KEY).await) {
         Ok(found) => found,
         Err(finding) => return Some(wait(finding, memory)),
@@ -138,7 +137,7 @@ pub(super) fn unconfirmed() -> Finding {
         .waits(ErrorCode::CasOutcomeUnknown, "the write of the binding row is not confirmed yet; retrying")
 }
 
-/// The row that every member reads, and one that answered.
+/// The row that every replica reads, and one that answered.
 fn row(root: RootId, read: &AuthorityRead) -> Result<(ServerUuid, VersionedRow), Finding> {
     match (read.rows.first(), agreed_row(root, read)?) {
         (Some((server, _)), Some(row)) => Ok((server.clone(), row.clone())),

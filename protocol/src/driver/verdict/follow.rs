@@ -1,7 +1,7 @@
 //! the reads and writes with which the operator follows a change of the cluster.
 
 use super::outcome::store;
-use super::{Outcome, Ports, SlotName, agreed, agreed_row, binding, inspect, wait};
+use super::{Outcome, Ports, RecordName, agreed, agreed_row, binding, inspect, wait};
 use crate::authority::control_table::{BINDING_KEY, unbound};
 use crate::authority::local::{LocalOrder, LocalOutcome};
 use crate::authority::{Mutation, Unverified, Write};
@@ -31,7 +31,7 @@ pub async fn follow_cluster(
     control: &impl ControlTable,
     environment: &impl Environment,
 ) -> Result<Followed, Option<Finding>> {
-    let server = &inventory.members.first().ok_or_else(binding::unconfirmed)?.server_uuid;
+    let server = &inventory.replicas.first().ok_or_else(binding::unconfirmed)?.server_uuid;
     for _ in 0..ROUNDS {
         let noted = read_by_all(root, inventory, control, MEMBERSHIP_KEY).await?;
         let binding = read_by_all(root, inventory, control, BINDING_KEY).await?.ok_or_else(unbound)?;
@@ -55,7 +55,7 @@ async fn read_by_all(
     let read = control.read_all(key).await;
     let row = agreed_row(root, &read)?;
     let has_read = |server| read.rows.iter().any(|(reader, _)| reader == server);
-    match inventory.members.iter().find(|member| !has_read(&member.server_uuid)) {
+    match inventory.replicas.iter().find(|replica| !has_read(&replica.server_uuid)) {
         None => Ok(row.cloned()),
         Some(gone) => {
             let message = format!("{} is another server now; retrying", inventory.name_of(gone));
@@ -66,7 +66,7 @@ async fn read_by_all(
 
 /// Binds one record to the inventory that the control table is bound to, if a `Rebound` verdict could.
 pub async fn follow_record<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
-    name: &SlotName,
+    name: &RecordName,
     bound: &Inventory,
     deadlines: Deadlines,
     ports: &Ports<'_, C, K, D, P, E>,
@@ -83,7 +83,7 @@ pub async fn follow_record<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E:
 
 /// brings the target of each new replica up to date, while its record is free. Returns whether it sent anything.
 pub async fn follow_target<C, K, D, P, E>(
-    name: &SlotName,
+    name: &RecordName,
     followed: &Followed,
     ports: &Ports<'_, C, K, D, P, E>,
 ) -> Result<bool, Option<Finding>>
@@ -99,22 +99,22 @@ where
     let target = TableName { database: name.database.clone(), table: name.target.clone() };
     for round in 0..ROUNDS {
         let read = agreed(name.root, &ports.control.read_all(&name.key()).await)?;
-        let Some(slot) = read.filter(|slot| slot.record.extension.placement.is_none()) else {
+        let Some(stored) = read.filter(|stored| stored.record.extension.placement.is_none()) else {
             return Ok(round > 0);
         };
         let found = ports.catalog.copies(&CopiesAsk::beginning_with(&name.cluster, &target)).await;
         read_failures(&found.failures).map_or(Ok(()), Err)?;
         let now = ports.environment.now();
-        let Some((server, step)) = outdated::next(&slot, &found, |server| followed.joined_ms(server, now))
+        let Some((server, step)) = outdated::next(&stored, &found, |server| followed.joined_ms(server, now))
         else {
             return Ok(round > 0);
         };
-        if !slot.record.phase.is_final() {
+        if !stored.record.phase.is_final() {
             return Err(Some(waits("an operation holds the record")));
         }
         let order = |statement| {
             let token = CorrelationToken::draw(
-                slot.record.operation,
+                stored.record.operation,
                 Action::Bootstrap,
                 0,
                 &ports.environment.random(),
@@ -122,8 +122,8 @@ where
             LocalOrder { server: server.clone(), statement, token }
         };
         let orders = step.map_err(waits)?.into_iter().map(order).collect();
-        let write = Write { record: slot.record.clone(), orders };
-        let written = cas::write(ports.control, &server, Some(&slot), write, now).await;
+        let write = Write { record: stored.record.clone(), orders };
+        let written = cas::write(ports.control, &server, Some(&stored), write, now).await;
         for outcome in ports.ddl.send_local(written.map_err(cas::reason_to_wait)?.local).await {
             match outcome {
                 LocalOutcome::OneShotViolation => return Err(None),

@@ -12,8 +12,8 @@ mod waits;
 
 pub use binding::{ClusterInspection, ClusterName, look_at_cluster, pass_over_cluster};
 pub use repair::{differences, pass_repair};
+pub use waits::Waits;
 pub(super) use waits::clear_fence;
-pub use waits::{OPERATOR_UID, Waits};
 
 use crate::admission::preflight::Accepted;
 use crate::admission::{Terms, inventory};
@@ -24,9 +24,9 @@ use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::{Memory, Requeue};
 use crate::observation::database::LogEntries;
-use crate::observation::members::{MembersAsk, Scope};
+use crate::observation::replicas::{ReplicasAsk, Scope};
 use crate::observation::unread::read_failures;
-use crate::record::{Owner, Record, RecordError, Slot, VersionedRow};
+use crate::record::{Owner, Record, RecordError, StoredRecord, VersionedRow};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -36,31 +36,29 @@ use crate::types::rule::Rule;
 use crate::verdict::{Decision, Inspection, Verdict, evidence, judge};
 use outcome::{already_applied, no_record, store};
 
-/// A slot by name, as a verdict or `inspect` names it.
+/// A record by name, as a verdict or `inspect` names it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct SlotName {
-    /// Root of the facade.
+pub struct RecordName {
+    /// Root of the control table.
     pub root: RootId,
     /// Cluster name.
     pub cluster: String,
-    /// Database.
     pub database: String,
-    /// Target.
     pub target: String,
     /// Counts only where the catalog lacks the column (B-1).
     pub declared_internal_replication: bool,
 }
 
-impl SlotName {
+impl RecordName {
     /// Gives the key of the target's Keeper record.
     pub fn key(&self) -> String {
         target_key(self.root, &self.cluster, &self.database, &self.target).to_string()
     }
 
-    /// An intent that names the slot, and an operation that no record has.
+    /// An intent that names the target, with an operation id that no record has.
     pub(super) fn intent(&self, owner: Owner, deadlines: Deadlines) -> Intent {
         let nothing = Canonical::new("upkeep/v1").digest();
-        let SlotName { root, cluster, database, target, declared_internal_replication } = self.clone();
+        let RecordName { root, cluster, database, target, declared_internal_replication } = self.clone();
         Intent {
             operation: nothing,
             root,
@@ -88,11 +86,11 @@ impl SlotName {
 /// How a pass over a verdict ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Stored, now or earlier; with the slot as it is.
-    Applied(Box<Slot>),
-    /// Stored earlier, and the slot has been taken anew since: what it holds now is not what the verdict was about.
+    /// Stored, now or earlier; with the record as it is.
+    Applied(Box<StoredRecord>),
+    /// Stored earlier, and the record has been taken anew since: what it holds now is not what the verdict was about.
     AppliedEarlier,
-    /// J-4 without a slot: the facade is bound to the inventory that the verdict names, now or earlier.
+    /// J-4 without a record: the control table is bound to the inventory that the verdict names, now or earlier.
     Bound,
     /// Final: the verdict will not take effect.
     Refused(Finding),
@@ -107,7 +105,7 @@ pub enum Outcome {
 pub struct Ports<'a, C, K, D, P, E> {
     /// KeeperMap.
     pub control: &'a C,
-    /// Facts about members.
+    /// Facts about replicas.
     pub catalog: &'a K,
     /// The queue; nothing is ever sent.
     pub ddl: &'a D,
@@ -117,22 +115,22 @@ pub struct Ports<'a, C, K, D, P, E> {
     pub environment: &'a E,
 }
 
-/// Everything of a slot, read afresh (F: record, queue, members, record again); none = no such slot. It gives a finding when
-/// members disagree, do not answer or are recovering, or the record moved meanwhile.
+/// Reads the record, the queue, the replicas and the record again (F). It gives none if there is no record. It gives a finding when
+/// replicas disagree, do not answer or are recovering, or the record moved meanwhile.
 pub async fn inspect(
-    name: &SlotName,
+    name: &RecordName,
     deadlines: Deadlines,
     memory: &mut Memory,
     ports: &Ports<'_, impl ControlTable, impl Catalog, impl Ddl, impl Processes, impl Environment>,
 ) -> Result<Option<Inspection>, Finding> {
     let key = name.key();
-    let Some(slot) = agreed(name.root, &ports.control.read_all(&key).await)? else {
+    let Some(stored) = agreed(name.root, &ports.control.read_all(&key).await)? else {
         return Ok(None);
     };
-    let record = &slot.record;
+    let record = &stored.record;
     let now = ports.environment.now();
-    if memory.seen.is_none_or(|(version, _)| version != slot.version) {
-        memory.seen = Some((slot.version, now.boot_ms));
+    if memory.seen.is_none_or(|(version, _)| version != stored.version) {
+        memory.seen = Some((stored.version, now.boot_ms));
     }
     let tokens = evidence::tokens(record);
     let database = match &record.extension.database {
@@ -150,15 +148,15 @@ pub async fn inspect(
         None => ports.ddl.scan(&name.cluster, &tokens).await.ok(),
     };
     let running = running(record, ports.processes).await;
-    let mut members = ports.catalog.members(&ask(name, record)).await;
-    if agreed(name.root, &ports.control.read_all(&key).await)?.is_none_or(|again| again != slot) {
+    let mut replicas = ports.catalog.replicas(&ask(name, record)).await;
+    if agreed(name.root, &ports.control.read_all(&key).await)?.is_none_or(|again| again != stored) {
         return Err(Rule::F.waits(
             ErrorCode::CasConflict,
             "the Keeper record changed while the operator read the replicas; retrying",
         ));
     }
     let deadlines_past = deadlines_past(record, deadlines, memory, now);
-    let inventory = inventory(&name.cluster, name.declared_internal_replication, &members);
+    let inventory = inventory(&name.cluster, name.declared_internal_replication, &replicas);
     // The tables of a recovering replica prove nothing (P-6). That may be a new server, which the record does not know yet.
     if let Some(database) = &database {
         let current = inventory.as_ref().unwrap_or(&record.payload.inventory);
@@ -167,16 +165,16 @@ pub async fn inspect(
         }
     }
     // The same evidence as the publication sees (V-4).
-    record.narrow(&mut members);
+    record.narrow(&mut replicas);
     if let Some(rows) = &mut rows {
         record.extension.others.narrow_queue(rows);
     }
-    Ok(Some(Inspection { slot, rows, members, inventory, running, deadlines_past }))
+    Ok(Some(Inspection { stored, rows, replicas, inventory, running, deadlines_past }))
 }
 
 /// Runs one pass over a verdict, in a process that has served these waits already.
 pub async fn pass<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
-    name: &SlotName,
+    name: &RecordName,
     verdict: &Verdict,
     deadlines: Deadlines,
     memory: &mut Memory,
@@ -189,10 +187,10 @@ pub async fn pass<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environm
         Ok(None) => return no_record(),
         Err(finding) => return wait(finding, memory),
     };
-    if let Some(outcome) = already_applied(&afresh.slot, &verdict.uid) {
+    if let Some(outcome) = already_applied(&afresh.stored, &verdict.uid) {
         return outcome;
     }
-    afresh.deadlines_past |= waits.are_over(&afresh.slot.record, deadlines, begun);
+    afresh.deadlines_past |= waits.are_over(&afresh.stored.record, deadlines, begun);
     let now = ports.environment.now();
     let judged = judge(verdict, &afresh, now);
     // The binding row first, by its own CAS (J-4).
@@ -204,7 +202,7 @@ pub async fn pass<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environm
     store(&afresh, judged, now, memory, ports.control).await
 }
 
-/// Every member must answer, from the facade of this root, and answer the same (B-6, C-13).
+/// Every replica must answer, from the control table of this root, and answer the same (B-6, C-13).
 pub(super) fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&VersionedRow>, Finding> {
     is_of_root(root, read)?;
     if let Some(finding) = read_failures(&read.failures) {
@@ -222,8 +220,8 @@ pub(super) fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&V
     Ok(first.as_ref())
 }
 
-fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<Slot>, Finding> {
-    agreed_row(root, read)?.map(Slot::decode).transpose().map_err(|error| malformed(&error))
+fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<StoredRecord>, Finding> {
+    agreed_row(root, read)?.map(StoredRecord::decode).transpose().map_err(|error| malformed(&error))
 }
 
 fn malformed(error: &RecordError) -> Finding {
@@ -240,12 +238,12 @@ async fn running<P: Processes>(record: &Record, processes: &P) -> Option<bool> {
     if ids.is_empty() { Some(false) } else { processes.running(&ids).await }
 }
 
-pub(crate) fn ask(name: &SlotName, record: &Record) -> MembersAsk {
+pub(crate) fn ask(name: &RecordName, record: &Record) -> ReplicasAsk {
     let mut names = record.table_names();
     names.extend(record.fences().into_iter().map(|fence| fence.name));
     names.sort();
     names.dedup();
-    MembersAsk {
+    ReplicasAsk {
         scope: Scope::Each,
         cluster: name.cluster.clone(),
         database: name.database.clone(),
@@ -256,7 +254,7 @@ pub(crate) fn ask(name: &SlotName, record: &Record) -> MembersAsk {
 }
 
 /// By this observer's monotonic clock, from its first read of this version (D-5). Every dispatch of the operation counts
-/// (J-2), on a final slot those that fence a name (J-3), each by the timeout that it was sent under.
+/// (J-2), on a final record those that fence a name (J-3), each by the timeout that it was sent under.
 fn deadlines_past(record: &Record, today: Deadlines, memory: &Memory, now: Now) -> bool {
     let sent = waits::awaited(record).into_iter().map(|(_, timeout_ms)| timeout_ms);
     let waits = sent.map(|timeout_ms| today.of_sent(timeout_ms).visibility_wait_ms());

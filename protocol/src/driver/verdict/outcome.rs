@@ -4,7 +4,7 @@ use super::{Outcome, wait};
 use crate::authority::{Now, Unverified};
 use crate::driver::ports::ControlTable;
 use crate::driver::{Memory, cas};
-use crate::record::{Record, Slot};
+use crate::record::{Record, StoredRecord};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
@@ -14,10 +14,10 @@ pub(super) fn no_record() -> Outcome {
     Outcome::Refused(Rule::J1.blocks(ErrorCode::VerdictStale, "this target has no Keeper record"))
 }
 
-pub(in crate::driver) fn already_applied(slot: &Slot, uid: &str) -> Option<Outcome> {
-    let payload = &slot.record.payload;
+pub(in crate::driver) fn already_applied(stored: &StoredRecord, uid: &str) -> Option<Outcome> {
+    let payload = &stored.record.payload;
     if payload.verdicts.iter().any(|note| note.uid == uid) {
-        return Some(Outcome::Applied(Box::new(slot.clone())));
+        return Some(Outcome::Applied(Box::new(stored.clone())));
     }
     payload.earlier_verdicts.iter().any(|earlier| earlier == uid).then_some(Outcome::AppliedEarlier)
 }
@@ -34,13 +34,15 @@ pub(super) async fn store(
     memory: &mut Memory,
     control: &impl ControlTable,
 ) -> Outcome {
-    match (judged, afresh.members.members.first().map(|first| &first.server_uuid)) {
+    match (judged, afresh.replicas.replicas.first().map(|first| &first.server_uuid)) {
         (Err(finding), _) => undecided(finding, memory),
         (_, None) => wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"), memory),
-        (Ok(next), Some(server)) => match cas::write(control, server, Some(&afresh.slot), next, now).await {
-            Ok(written) => Outcome::Applied(Box::new(written.slot)),
-            Err(why) => unwritten(why, memory),
-        },
+        (Ok(next), Some(server)) => {
+            match cas::write(control, server, Some(&afresh.stored), next, now).await {
+                Ok(written) => Outcome::Applied(Box::new(written.stored)),
+                Err(why) => unwritten(why, memory),
+            }
+        }
     }
 }
 

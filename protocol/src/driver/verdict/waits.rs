@@ -1,17 +1,14 @@
 //! the visibility waits that a process has served, and the fences that it may therefore clear by itself.
 
-use super::{Outcome, Ports, SlotName, inspect, store};
+use super::{Outcome, Ports, RecordName, inspect, store};
 use crate::authority::Now;
 use crate::driver::Memory;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
-use crate::record::{Record, Slot};
+use crate::record::{Record, StoredRecord};
 use crate::types::identity::CorrelationToken;
 use crate::types::limits::Deadlines;
-use crate::verdict::{Decision, Verdict, judge};
+use crate::verdict::{Decision, OPERATOR_UID, Verdict, judge};
 use std::collections::BTreeMap;
-
-/// Stands for the UID of a verdict in the note that the operator leaves when it clears a fence.
-pub const OPERATOR_UID: &str = crate::verdict::OPERATOR_UID;
 
 /// When this process first read each statement of one target's record, by its monotonic clock. Losing it makes waits longer.
 ///
@@ -63,25 +60,26 @@ pub(in crate::driver) async fn clear_fence<
     P: Processes,
     E: Environment,
 >(
-    name: &SlotName,
+    name: &RecordName,
     deadlines: Deadlines,
     waits: &Waits,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> Result<Option<Slot>, Outcome> {
+) -> Result<Option<StoredRecord>, Outcome> {
     let (mut memory, now) = (Memory::default(), ports.environment.now());
     let Ok(Some(mut afresh)) = inspect(name, deadlines, &mut memory, ports).await else {
         return Ok(None);
     };
-    afresh.deadlines_past = waits.are_over(&afresh.slot.record, deadlines, now);
-    let (operation, evidence, now) = (afresh.slot.record.operation, afresh.digest(), ports.environment.now());
-    let cleared = afresh.slot.record.fences().into_iter().find_map(|fence| {
+    afresh.deadlines_past = waits.are_over(&afresh.stored.record, deadlines, now);
+    let (operation, evidence, now) =
+        (afresh.stored.record.operation, afresh.digest(), ports.environment.now());
+    let cleared = afresh.stored.record.fences().into_iter().find_map(|fence| {
         let decision = Decision::NameCleared(fence.name);
         let verdict = Verdict { uid: OPERATOR_UID.to_owned(), operation, decision, evidence };
         judge(&verdict, &afresh, now).ok()
     });
     let Some(next) = cleared else { return Ok(None) };
     match store(&afresh, Ok(next), now, &mut memory, ports.control).await {
-        Outcome::Applied(slot) => Ok(Some(*slot)),
+        Outcome::Applied(stored) => Ok(Some(*stored)),
         Outcome::Halted => Err(Outcome::Halted),
         _ => Ok(None),
     }

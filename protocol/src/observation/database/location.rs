@@ -13,11 +13,9 @@ const MACRO_DEPTH_MAX: usize = 10;
 /// What one server's `system.databases` and `system.macros` say. The texts are empty if it has no such database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DatabaseRow {
-    /// `name`.
     pub name: String,
     /// `uuid`, which may differ from server to server.
     pub uuid: String,
-    /// `engine_full`.
     pub engine_full: String,
     /// The server's macros.
     pub macros: BTreeMap<String, String>,

@@ -8,7 +8,7 @@ use super::replicas::Standing;
 use super::{DatabaseAnswer, DatabaseLog, LogEntry, entry_number};
 use crate::observation::backlog::{Backlog, EntryState};
 use crate::observation::failure::ReadFailure;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::queue::{Binding, ExceptionText, HostResult, QueueRow, QueueView, Receipt};
 use crate::sql::lexer::quoted;
 
@@ -39,13 +39,13 @@ impl LogEntry {
 }
 
 impl DatabaseAnswer {
-    /// One row for each entry and member. Their `cluster` is empty, as that of their statements is.
+    /// One row for each entry and replica. Their `cluster` is empty, as that of their statements is.
     pub fn rows(&self, inventory: &Inventory) -> Result<Vec<QueueRow>, ReadFailure> {
         let log = self.log.as_ref().map_err(|failure| *failure)?;
-        let row = |entry: &LogEntry, member: &Member| {
+        let row = |entry: &LogEntry, replica: &Replica| {
             let (status, exception_code, exception_text) = match entry.fate() {
                 Fate::Abandoned => ("Finished", Some(NOT_COMMITTED.into()), ExceptionText::Some),
-                Fate::Committed if self.has_passed(log, member, &entry.name) => {
+                Fate::Committed if self.has_passed(log, replica, &entry.name) => {
                     ("Finished", Some(0), ExceptionText::Empty)
                 }
                 Fate::Committed | Fate::Undecided => ("Inactive", None, ExceptionText::Null),
@@ -55,59 +55,60 @@ impl DatabaseAnswer {
                 token: entry.token.clone(),
                 cluster: String::new(),
                 query: quoted(&mut format!("{}\n", entry.query).chars(), '\n').unwrap_or_default(),
-                host: Some(member.host.clone()),
-                port: Some(member.port),
+                host: Some(replica.host.clone()),
+                port: Some(replica.port),
                 status: Some(status.to_owned()),
                 exception_code,
                 exception_text,
             }
         };
         let rows =
-            log.entries.iter().flat_map(|entry| inventory.members.iter().map(|member| row(entry, member)));
+            log.entries.iter().flat_map(|entry| inventory.replicas.iter().map(|replica| row(entry, replica)));
         Ok(rows.collect())
     }
 
-    /// The entries that each member has yet to apply.
+    /// The entries that each replica has yet to apply.
     pub fn backlog(&self, inventory: &Inventory) -> Result<Vec<Backlog>, ReadFailure> {
         let log = self.log.as_ref().map_err(|failure| *failure)?;
         let mut backlog = Vec::new();
         for entry in log.entries.iter().filter(|entry| entry.fate() != Fate::Abandoned) {
-            for member in inventory.members.iter().filter(|member| !self.has_passed(log, member, &entry.name))
+            for server in
+                inventory.replicas.iter().filter(|server| !self.has_passed(log, server, &entry.name))
             {
-                let state = match self.standing(log, &member.server_uuid) {
+                let state = match self.standing(log, &server.server_uuid) {
                     Standing::Following(replica) if entry.running.contains(&replica.name) => {
                         EntryState::Active
                     }
                     Standing::Following(_) | Standing::Silent => EntryState::Inactive,
                     _ => EntryState::Unclear,
                 };
-                let (host, port) = (member.host.clone(), member.port);
+                let (host, port) = (server.host.clone(), server.port);
                 backlog.push(Backlog { entry: entry.name.clone(), host, port, state, age_s: entry.age_s });
             }
         }
         Ok(backlog)
     }
 
-    /// The backlog from which to diagnose why `awaited` does not finish. A member has a row for that entry only if it is to
+    /// The backlog from which to diagnose why `awaited` does not finish. A replica has a row for that entry only if it is to
     /// blame: not while it recovers, or while it waits for another replica to commit.
     pub fn backlog_for(&self, awaited: &str, inventory: &Inventory) -> Result<Vec<Backlog>, ReadFailure> {
         let log = self.log.as_ref().map_err(|failure| *failure)?;
         let entry = log.entries.iter().find(|entry| entry.name == awaited);
         let undecided = entry.filter(|entry| entry.fate() == Fate::Undecided);
         let mut backlog = self.backlog(inventory)?;
-        for member in inventory.members.iter().filter(|member| !self.has_passed(log, member, awaited)) {
-            let blameless = match self.standing(log, &member.server_uuid) {
+        for server in inventory.replicas.iter().filter(|server| !self.has_passed(log, server, awaited)) {
+            let blameless = match self.standing(log, &server.server_uuid) {
                 Standing::Recovering(_) => true,
                 Standing::Following(replica) => {
                     undecided.is_some_and(|entry| !entry.running.contains(&replica.name))
                 }
                 _ => false,
             };
-            let (host, port) = (member.host.clone(), member.port);
+            let (host, port) = (server.host.clone(), server.port);
             if blameless {
                 backlog.retain(|row| row.entry != awaited || row.host != host || row.port != port);
             } else if entry.is_none() {
-                // The log was trimmed before this member came to the entry.
+                // The log was trimmed before this replica came to the entry.
                 backlog.push(Backlog {
                     entry: awaited.to_owned(),
                     host,
@@ -122,7 +123,7 @@ impl DatabaseAnswer {
 
     /// What became of an entry that the record is bound to, and that the log no longer has (`logs_to_keep`).
     ///
-    /// It is over on every member whose pointer has passed it. The tables then tell whether it ran.
+    /// It is over on every replica whose pointer has passed it. The tables then tell whether it ran.
     pub(crate) fn trimmed(&self, binding: &Binding, inventory: &Inventory) -> Option<QueueView> {
         let log = self.log.as_ref().ok()?;
         let number = entry_number(&binding.entry)?;
@@ -130,22 +131,22 @@ impl DatabaseAnswer {
         if log.replicas.iter().all(|replica| replica.pointer <= number) {
             return None;
         }
-        let (members, binding) = (inventory.members.iter(), binding.clone());
-        let passed = |member: &Member| self.has_passed(log, member, &binding.entry);
-        if members.clone().all(passed) {
-            let receipt = Receipt::of(members.map(|member| (member.server_uuid.clone(), 0)).collect());
+        let (replicas, binding) = (inventory.replicas.iter(), binding.clone());
+        let passed = |server: &Replica| self.has_passed(log, server, &binding.entry);
+        if replicas.clone().all(passed) {
+            let receipt = Receipt::of(replicas.map(|server| (server.server_uuid.clone(), 0)).collect());
             return Some(QueueView::Terminal { binding, receipt });
         }
         let result =
-            |member| if passed(member) { HostResult::TerminalSuccess } else { HostResult::InProgress };
-        let hosts = members.map(|member| (member.server_uuid.clone(), result(member))).collect();
+            |server| if passed(server) { HostResult::TerminalSuccess } else { HostResult::InProgress };
+        let hosts = replicas.map(|server| (server.server_uuid.clone(), result(server))).collect();
         Some(QueueView::InProgress { binding, hosts })
     }
 
     /// A replica moves its pointer before it renames its tables. After a crash in between it recovers, so the pointer counts
     /// only while the replica follows the log.
-    fn has_passed(&self, log: &DatabaseLog, member: &Member, entry: &str) -> bool {
-        let Standing::Following(replica) = self.standing(log, &member.server_uuid) else { return false };
+    fn has_passed(&self, log: &DatabaseLog, server: &Replica, entry: &str) -> bool {
+        let Standing::Following(replica) = self.standing(log, &server.server_uuid) else { return false };
         entry_number(entry).is_some_and(|number| replica.pointer >= number)
     }
 }

@@ -11,7 +11,7 @@ pub use location::{DatabaseRow, LocalDatabase, Location};
 pub use log::NOT_COMMITTED;
 
 use crate::observation::failure::ReadFailure;
-use crate::observation::members::MembersAnswer;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::types::identity::{CorrelationToken, ServerUuid};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -22,9 +22,9 @@ pub const REPLICATED: &str = "Replicated";
 pub const LAZY_TABLES: &str = " with lazy_load_tables";
 
 /// Whether some replica answered, and all that did have the database as a `Replicated` one.
-pub fn is_replicated(answer: &MembersAnswer) -> bool {
-    let mut engines = answer.members.iter().map(|member| member.database_engine.as_deref());
-    !answer.members.is_empty() && engines.all(|engine| engine == Some(REPLICATED))
+pub fn is_replicated(answer: &ReplicasAnswer) -> bool {
+    let mut engines = answer.replicas.iter().map(|replica| replica.database_engine.as_deref());
+    !answer.replicas.is_empty() && engines.all(|engine| engine == Some(REPLICATED))
 }
 
 /// The database that an operation was admitted in. Only this database's log is evidence for it.
@@ -78,8 +78,8 @@ impl DatabaseAsk {
     }
 
     /// The path to read in Keeper; none = no replica has a database whose path is known.
-    pub fn path<'a>(&'a self, members: &'a [(ServerUuid, LocalDatabase)]) -> Option<&'a str> {
-        let first = || members.iter().find_map(|(_, local)| Some(local.location()?.keeper_path.as_str()));
+    pub fn path<'a>(&'a self, replicas: &'a [(ServerUuid, LocalDatabase)]) -> Option<&'a str> {
+        let first = || replicas.iter().find_map(|(_, local)| Some(local.location()?.keeper_path.as_str()));
         self.keeper_path.as_deref().or_else(first)
     }
 }
@@ -88,7 +88,7 @@ impl DatabaseAsk {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct DatabaseAnswer {
     /// What each server that answered has under the database's name.
-    pub members: Vec<(ServerUuid, LocalDatabase)>,
+    pub replicas: Vec<(ServerUuid, LocalDatabase)>,
     /// Endpoints that gave nothing, with why.
     pub failures: Vec<(String, ReadFailure)>,
     /// What Keeper has under [`DatabaseAsk::path`]. It is empty if there is no such path.
@@ -98,7 +98,7 @@ pub struct DatabaseAnswer {
 impl DatabaseAnswer {
     /// Nothing could be read.
     pub fn unreadable() -> Self {
-        Self { members: Vec::new(), failures: Vec::new(), log: Err(ReadFailure::Unavailable) }
+        Self { replicas: Vec::new(), failures: Vec::new(), log: Err(ReadFailure::Unavailable) }
     }
 }
 
@@ -146,6 +146,6 @@ pub struct LogEntry {
 }
 
 /// The number in an entry's name, which is what a replica's pointer holds.
-pub fn entry_number(name: &str) -> Option<u64> {
+pub(crate) fn entry_number(name: &str) -> Option<u64> {
     name.strip_prefix("query-")?.parse().ok()
 }

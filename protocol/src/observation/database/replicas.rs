@@ -2,7 +2,7 @@
 
 use super::{DatabaseAnswer, DatabaseLog, DatabaseReplica, LocalDatabase, Location, ReplicatedDatabase};
 use crate::observation::failure::ReadFailure;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::unread::{read_failure, read_failures};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -22,7 +22,7 @@ const RECOVERY: &str = "No action is needed while it starts or recovers. If this
 const ZOOKEEPER_GRANT: &str = "On every replica, run GRANT SELECT ON system.zookeeper and GRANT SELECT ON system.macros for the \
     operator's user. The statements of `publication-operator grants` include both.";
 
-/// How one member of the cluster relates to the log that was read.
+/// How one replica of the cluster relates to the log that was read.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Standing<'a> {
     /// It applies the log's entries in order.
@@ -39,7 +39,7 @@ pub(super) enum Standing<'a> {
 
 impl DatabaseAnswer {
     pub(super) fn standing<'a>(&'a self, log: &'a DatabaseLog, server: &ServerUuid) -> Standing<'a> {
-        let Some((_, local)) = self.members.iter().find(|(answered, _)| answered == server) else {
+        let Some((_, local)) = self.replicas.iter().find(|(answered, _)| answered == server) else {
             return Standing::Silent;
         };
         let Some(location) = local.location().filter(|location| location.keeper_path == log.keeper_path)
@@ -71,11 +71,11 @@ impl DatabaseAnswer {
         let mut findings = self.differences(subject, inventory);
         findings.extend(self.recovering(subject, inventory));
         let silent = inventory
-            .members
+            .replicas
             .iter()
-            .filter(|member| matches!(self.standing(log, &member.server_uuid), Standing::Silent));
-        findings.extend(silent.map(|member| {
-            let message = format!("{subject} could not be read on {}", inventory.name_of(member));
+            .filter(|replica| matches!(self.standing(log, &replica.server_uuid), Standing::Silent));
+        findings.extend(silent.map(|replica| {
+            let message = format!("{subject} could not be read on {}", inventory.name_of(replica));
             Rule::B2.waits(ErrorCode::EndpointUnavailable, message)
         }));
         if findings.is_empty() {
@@ -93,9 +93,9 @@ impl DatabaseAnswer {
             Rule::P6.blocks(ErrorCode::UnsupportedTopology, format!("{subject} {what}")).remedied(remedy)
         };
         let (mut findings, mut own) = (Vec::new(), Vec::new());
-        for member in &inventory.members {
-            let on = inventory.name_of(member);
-            match self.standing(log, &member.server_uuid) {
+        for server in &inventory.replicas {
+            let on = inventory.name_of(server);
+            match self.standing(log, &server.server_uuid) {
                 Standing::Following(replica) | Standing::Recovering(replica) => own.push(&replica.name),
                 Standing::Silent => {}
                 Standing::Elsewhere(LocalDatabase::Replicated(other)) => findings.push(block(
@@ -118,8 +118,8 @@ impl DatabaseAnswer {
                 )),
             }
         }
-        // Until every member is matched, its replica would look like a stranger's.
-        if own.len() == inventory.members.len() {
+        // Until every replica is matched, its replica would look like a stranger's.
+        if own.len() == inventory.replicas.len() {
             findings.extend(log.replicas.iter().filter(|replica| !own.contains(&&replica.name)).map(
                 |replica| {
                     let host =
@@ -136,22 +136,23 @@ impl DatabaseAnswer {
         findings
     }
 
-    /// Whether every endpoint answered and a member is still missing, so that waiting will not bring it back.
+    /// Whether every endpoint answered and a replica is still missing, so that waiting will not bring it back.
     pub(crate) fn has_other_servers(&self, inventory: &Inventory) -> bool {
-        let answered = |member: &Member| self.members.iter().any(|(server, _)| *server == member.server_uuid);
-        self.failures.is_empty() && !self.members.is_empty() && !inventory.members.iter().all(answered)
+        let answered =
+            |replica: &Replica| self.replicas.iter().any(|(server, _)| *server == replica.server_uuid);
+        self.failures.is_empty() && !self.replicas.is_empty() && !inventory.replicas.iter().all(answered)
     }
 
-    /// One finding for each member that is recovering.
+    /// One finding for each replica that is recovering.
     pub(crate) fn recovering(&self, subject: &str, inventory: &Inventory) -> Vec<Finding> {
         let Ok(log) = &self.log else { return Vec::new() };
         let recovers =
-            |member: &&Member| matches!(self.standing(log, &member.server_uuid), Standing::Recovering(_));
-        let finding = |member: &Member| {
-            let message = format!("{subject} is starting or recovering on {}", inventory.name_of(member));
+            |replica: &&Replica| matches!(self.standing(log, &replica.server_uuid), Standing::Recovering(_));
+        let finding = |replica: &Replica| {
+            let message = format!("{subject} is starting or recovering on {}", inventory.name_of(replica));
             Rule::P6.waits(ErrorCode::EndpointUnavailable, message).remedied(RECOVERY)
         };
-        inventory.members.iter().filter(recovers).map(finding).collect()
+        inventory.replicas.iter().filter(recovers).map(finding).collect()
     }
 
     /// Whether this server's tables may be in the middle of a recovery, and so prove nothing.

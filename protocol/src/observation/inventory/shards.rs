@@ -1,21 +1,21 @@
-//! P-1: the shards of an inventory, the replica groups of a table, and how a member is named with its shard.
+//! P-1: the shards of an inventory, the replica groups of a table, and how a replica is named with its shard.
 
-use super::{ClusterRow, Inventory, Member, member_name};
+use super::{ClusterRow, Inventory, Replica, replica_host_name};
 use crate::observation::generation::GenerationIdentity;
 use crate::types::identity::ServerUuid;
 
-/// How a member is named to people. Give the shard if the cluster has several.
-pub fn member_label(host: &str, port: u16, shard: Option<u32>, replica: u32) -> String {
+/// How a replica is named to people. Give the shard if the cluster has several.
+pub fn replica_label(host: &str, port: u16, shard: Option<u32>, replica: u32) -> String {
     match shard {
         Some(shard) => format!("{host}:{port} (shard {shard}, replica {replica})"),
-        None => member_name(host, port, replica),
+        None => replica_host_name(host, port, replica),
     }
 }
 
 /// The name of one row of a server's `system.clusters`.
 pub fn row_name(view: &[ClusterRow], row: &ClusterRow) -> String {
     let sharded = view.iter().any(|other| other.shard != row.shard);
-    member_label(&row.host, row.port, sharded.then_some(row.shard), row.replica)
+    replica_label(&row.host, row.port, sharded.then_some(row.shard), row.replica)
 }
 
 pub(crate) fn place(shard: Option<u32>, replica: u32) -> String {
@@ -28,41 +28,36 @@ pub(crate) fn place(shard: Option<u32>, replica: u32) -> String {
 impl Inventory {
     /// Whether it has more than one shard.
     pub fn is_sharded(&self) -> bool {
-        self.members.windows(2).any(|pair| pair[0].shard != pair[1].shard)
+        self.replicas.windows(2).any(|pair| pair[0].shard != pair[1].shard)
     }
 
-    /// How a member is named to people: with its shard, if there are several.
-    pub fn name_of(&self, member: &Member) -> String {
-        member_label(&member.host, member.port, self.is_sharded().then_some(member.shard), member.replica)
+    /// How a replica is named to people: with its shard, if there are several.
+    pub fn name_of(&self, replica: &Replica) -> String {
+        replica_label(&replica.host, replica.port, self.is_sharded().then_some(replica.shard), replica.number)
     }
 
-    /// [`Self::name_of`] the member with this identity. A server that is no member is named by its UUID.
+    /// [`Self::name_of`] the replica with this identity. A server that is no replica is named by its UUID.
     pub fn name_of_server(&self, server: &ServerUuid) -> String {
-        self.by_uuid(server).map_or_else(|| format!("server {server}"), |member| self.name_of(member))
+        self.by_uuid(server).map_or_else(|| format!("server {server}"), |replica| self.name_of(replica))
     }
 
-    /// `shard 2, replica 1`, or `replica 1` if there is one shard.
-    pub fn place_of(&self, member: &Member) -> String {
-        place(self.is_sharded().then_some(member.shard), member.replica)
+    /// The replicas of each shard.
+    pub fn shards(&self) -> Vec<Vec<&Replica>> {
+        self.replicas.chunk_by(|a, b| a.shard == b.shard).map(|shard| shard.iter().collect()).collect()
     }
 
-    /// The members of each shard.
-    pub fn shards(&self) -> Vec<Vec<&Member>> {
-        self.members.chunk_by(|a, b| a.shard == b.shard).map(|shard| shard.iter().collect()).collect()
-    }
-
-    /// The replica groups of a table, from its identity on each member, in order. One member of each group sees every row once.
+    /// The replica groups of a table, from its identity on each replica, in order. One replica of each group sees every row once.
     pub fn groups<'a>(
         &self,
         identities: impl IntoIterator<Item = &'a GenerationIdentity>,
-    ) -> Vec<Vec<&Member>> {
-        let mut groups: Vec<(&GenerationIdentity, Vec<&Member>)> = Vec::new();
-        for (member, identity) in self.members.iter().zip(identities) {
+    ) -> Vec<Vec<&Replica>> {
+        let mut groups: Vec<(&GenerationIdentity, Vec<&Replica>)> = Vec::new();
+        for (replica, identity) in self.replicas.iter().zip(identities) {
             match groups.iter_mut().find(|(known, _)| known.replicates_with(identity)) {
-                Some((_, members)) => members.push(member),
-                None => groups.push((identity, vec![member])),
+                Some((_, replicas)) => replicas.push(replica),
+                None => groups.push((identity, vec![replica])),
             }
         }
-        groups.into_iter().map(|(_, members)| members).collect()
+        groups.into_iter().map(|(_, replicas)| replicas).collect()
     }
 }

@@ -1,7 +1,7 @@
-//! What the members' views say of each other, for people.
+//! What the replicas' views say of each other, for people.
 
 use super::shards::place;
-use super::{ClusterRow, MemberView, member_label};
+use super::{ClusterRow, ReplicaView, replica_label};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeSet;
 
@@ -10,20 +10,20 @@ fn key(row: &ClusterRow) -> Row {
     (row.shard, row.replica, row.host.clone(), row.port, None)
 }
 
-fn is_sharded(views: &[MemberView]) -> bool {
+fn is_sharded(views: &[ReplicaView]) -> bool {
     views.iter().flat_map(|view| &view.rows).any(|row| row.shard > 1)
 }
 
 pub(super) fn label(row: &Row, sharded: bool) -> String {
-    member_label(&row.2, row.3, sharded.then_some(row.0), row.1)
+    replica_label(&row.2, row.3, sharded.then_some(row.0), row.1)
 }
 
 /// A server for people: by its UUID, and by the row that is its own, or that nobody else takes for itself, or by all
 /// that it takes for itself.
-pub(super) fn who(views: &[MemberView], server: &ServerUuid) -> String {
+pub(super) fn who(views: &[ReplicaView], server: &ServerUuid) -> String {
     let own =
-        |view: &MemberView| -> Vec<Row> { view.rows.iter().filter(|row| row.is_local).map(key).collect() };
-    let (its, others): (Vec<&MemberView>, Vec<&MemberView>) =
+        |view: &ReplicaView| -> Vec<Row> { view.rows.iter().filter(|row| row.is_local).map(key).collect() };
+    let (its, others): (Vec<&ReplicaView>, Vec<&ReplicaView>) =
         views.iter().partition(|view| view.server_uuid == *server);
     let local: BTreeSet<_> = its.iter().flat_map(|view| own(view)).collect();
     let taken: BTreeSet<_> = others.iter().flat_map(|view| own(view)).collect();
@@ -39,7 +39,7 @@ pub(super) fn who(views: &[MemberView], server: &ServerUuid) -> String {
 }
 
 /// Rows that no server takes for its own, as people name them.
-pub(super) fn unanswered(views: &[MemberView]) -> String {
+pub(super) fn unanswered(views: &[ReplicaView]) -> String {
     let rows = || views.iter().flat_map(|view| &view.rows);
     let taken: BTreeSet<_> = rows().filter(|row| row.is_local).map(key).collect();
     let left: BTreeSet<_> = rows().map(key).filter(|row| !taken.contains(row)).collect();

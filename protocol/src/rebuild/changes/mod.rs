@@ -68,7 +68,7 @@ pub(crate) fn set_checkpoint(groups: &mut [Group]) {
 /// Whether the verified rows in the new table are untouched: nobody else has mutated, dropped or added parts, and no merge has combined
 /// them with unverified rows.
 pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Parts) -> bool {
-    // A record of release 0.1.2 does not say which blocks of the new table were verified.
+    // A stored record may not say which blocks of the new table were verified.
     let Some(proved) = &group.proved else { return false };
     let side = &method.mapping.new;
     let blocks: u64 = proved.ends.iter().map(|(id, end)| new.blocks_below(id, *end)).sum();

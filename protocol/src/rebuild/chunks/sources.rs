@@ -7,6 +7,7 @@ use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::table::query;
 use crate::record::rebuild::{Flow, Origin, Route, StoredViews};
+use crate::sql::engine::EngineName;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::Names;
 use std::collections::BTreeSet;
@@ -35,7 +36,7 @@ impl<'a> Source<'a> {
         let of_view = |(at, route): (usize, &Route)| {
             Some(Self { table: server.named(&route.source)?, prefix: prefix(at), only: None })
         };
-        let collapses = target.engine.trim_start_matches("Replicated") == "CollapsingMergeTree";
+        let collapses = target.engine.without_replicated() == "CollapsingMergeTree";
         let moving = (collapses && flow.destination.crosses_shards())
             .then(|| Self { prefix: MOVING.to_owned(), ..own });
         [own].into_iter().chain(moving).chain(routes.iter().enumerate().filter_map(of_view)).collect()

@@ -22,10 +22,10 @@ pub(crate) struct PlainCopy {
 
 impl Copies {
     pub(crate) fn of(inventory: &Inventory, rows_on: impl Fn(&ServerUuid) -> u64) -> Self {
-        let all = inventory.members.iter().map(|member| PlainCopy {
-            server: member.server_uuid.clone(),
-            shard: member.shard,
-            rows: rows_on(&member.server_uuid),
+        let all = inventory.replicas.iter().map(|replica| PlainCopy {
+            server: replica.server_uuid.clone(),
+            shard: replica.shard,
+            rows: rows_on(&replica.server_uuid),
         });
         Self { cluster: inventory.cluster.clone(), all: all.collect() }
     }

@@ -38,14 +38,14 @@ impl Sharding {
     ) -> Result<Self, String> {
         let mut found = BTreeSet::new();
         let mut shards = BTreeMap::new();
-        for member in &inventory.members {
-            let layout = layouts.members.get(&member.server_uuid).cloned().unwrap_or_default();
+        for replica in &inventory.replicas {
+            let layout = layouts.replicas.get(&replica.server_uuid).cloned().unwrap_or_default();
             let key = key_on(&layout, distributed, target, &inventory.cluster).map_err(|why| {
                 let remedy = "every server needs a Distributed table with a sharding key over the target";
-                format!("{why} on {}; {remedy}", inventory.name_of(member))
+                format!("{why} on {}; {remedy}", inventory.name_of(replica))
             })?;
             found.insert((key, Vec::from_iter(layout.weights.values().copied().map(u64::from))));
-            shards.insert(member.server_uuid.clone(), layout.weights.range(..member.shard).count());
+            shards.insert(replica.server_uuid.clone(), layout.weights.range(..replica.shard).count());
         }
         let (key, weights) = found
             .pop_first()
@@ -96,7 +96,7 @@ impl Sharding {
     /// Finds the Distributed tables that shard the target's rows by another key, and the other tables that are sharded by the same key.
     pub(crate) fn neighbours(&self, inlets: &Inlets, activity: &ActivityAnswer) -> Neighbours {
         let mut all = Neighbours::default();
-        for forwarder in activity.members.iter().flat_map(|it| &it.forwarders) {
+        for forwarder in activity.replicas.iter().flat_map(|it| &it.forwarders) {
             let Some(Distributed { local, key: Some(key), .. }) = Distributed::of_engine(&forwarder.clause)
             else {
                 continue;

@@ -6,6 +6,7 @@ use super::expression::{bare, names, reads};
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::Table;
 use crate::sql::aliases;
+use crate::sql::engine::EngineName;
 use crate::sql::marks::settings;
 use crate::sql::parse::{TableName, Token, render, table_elements, tokenize};
 use crate::sql::quoting::identifier;
@@ -91,7 +92,7 @@ pub struct Side {
 impl Side {
     pub(crate) fn of(table: &Table, structure: &Structure, code: ErrorCode) -> Result<Self, Finding> {
         let refused = |why: &str| Rule::Y5.blocks(code, format!("{}: {why}", table.name.table));
-        let family = table.engine.trim_start_matches("Replicated").strip_suffix("MergeTree");
+        let family = table.engine.without_replicated().strip_suffix("MergeTree");
         let family = family.ok_or_else(|| refused("it is not a MergeTree table; name the local table"))?;
         let unknown = format!(
             "a rebuild cannot prove the rows of a {family}MergeTree; stop the writers and use publish"

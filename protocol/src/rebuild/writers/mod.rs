@@ -15,6 +15,7 @@ use crate::admission::preflight::rights::DatabaseScope;
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::rebuild::candidate::mapping::Mapping;
+use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -194,7 +195,7 @@ impl<'a> Inflow<'a> {
     pub(crate) fn unpausable(&self) -> Option<Finding> {
         let Table { name: TableName { database, table }, engine, .. } = self.tables.iter().find(|it| {
             it.name.table.starts_with(".inner")
-                || !(it.engine.ends_with("MergeTree")
+                || !(it.engine.is_merge_tree()
                     || PASSING.contains(&it.engine.as_str())
                     || kafka::is_consumer(it))
         })?;
@@ -222,7 +223,7 @@ impl<'a> Inflow<'a> {
     }
 
     pub(crate) fn has_buffer(&self) -> bool {
-        self.tables.iter().any(|it| it.engine == "Buffer")
+        self.tables.iter().any(|it| it.engine.is_buffer())
     }
 
     /// Works out what the pause and the new columns do to each client. `writers` is `None` if a server logs no queries, and `mapping`
@@ -444,7 +445,7 @@ pub(crate) fn on_refreshable(view: &TableName, leaves_time: bool) -> Effect {
 
 /// Gives an error if a materialized view reads from the new table, because that view would get every copied row.
 pub(crate) fn fires_view(candidate: &TableName, activity: &ActivityAnswer) -> Option<Finding> {
-    let mut triggers = activity.members.iter().flat_map(|its| &its.triggers);
+    let mut triggers = activity.replicas.iter().flat_map(|its| &its.triggers);
     let (_, TableName { database, table }) = triggers.find(|(source, _)| source == candidate)?;
     let message = format!(
         "candidate: materialized view {database}.{table} reads it, and would get every copied row; drop the view"

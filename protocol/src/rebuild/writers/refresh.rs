@@ -28,7 +28,7 @@ impl Refresh {
 /// Gives the refreshable views that write to the table, directly or not, each with the seconds between its refreshes. That is 0 if the
 /// schedule is unknown.
 pub(crate) fn periods(inlets: &Inlets, activity: &ActivityAnswer) -> BTreeMap<TableName, u64> {
-    let forwarders = activity.members.iter().flat_map(|it| &it.forwarders).filter(|it| inlets.has(&it.name));
+    let forwarders = activity.replicas.iter().flat_map(|it| &it.forwarders).filter(|it| inlets.has(&it.name));
     forwarders.filter_map(|it| Some((it.name.clone(), Refreshable::of(&it.clause)?.period_seconds))).collect()
 }
 

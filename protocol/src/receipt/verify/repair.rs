@@ -31,14 +31,14 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
         "the operation completed although its repair was not proved (Q-3)".into()
     });
     flaws.unless(
-        on_members(document, repair) || account.may_have_decided("Rebound"),
+        on_replicas(document, repair) || account.may_have_decided("Rebound"),
         "MemberForeign",
         || "a repair step names a replica that is not one of the operation's".into(),
     );
 }
 
-fn on_members(document: &Document, repair: &Repair) -> bool {
+fn on_replicas(document: &Document, repair: &Repair) -> bool {
     let is_member =
-        |place: &(u32, u32)| document.account.members.iter().any(|m| (m.shard, m.replica) == *place);
+        |place: &(u32, u32)| document.account.replicas.iter().any(|m| (m.shard, m.number) == *place);
     repair.steps.iter().flat_map(|step| &step.replicas).all(is_member)
 }

@@ -120,7 +120,7 @@ fn names(account: &Account, aside: &str, flaws: &mut Flaws) {
 /// D-6, G-1, G-3: a step is taken only over the stored result of the one before it.
 fn results(account: &Account, repaired: bool, flaws: &mut Flaws) {
     let rebound = account.may_have_decided("Rebound");
-    let members: BTreeSet<&ServerUuid> = account.members.iter().map(|m| &m.server_uuid).collect();
+    let replicas: BTreeSet<&ServerUuid> = account.replicas.iter().map(|m| &m.server_uuid).collect();
     for sent in &account.dispatches {
         let Some(result) = &sent.result else { continue };
         // T-3: REPLACE PARTITION goes to single replicas.
@@ -130,7 +130,7 @@ fn results(account: &Account, repaired: bool, flaws: &mut Flaws) {
         });
         let complete = match result.folded {
             Some(_) => result.codes.is_empty() && sent.action != Action::Publish,
-            None => rebound || result.codes.keys().collect::<BTreeSet<_>>() == members,
+            None => rebound || result.codes.keys().collect::<BTreeSet<_>>() == replicas,
         };
         flaws.unless(
             complete && (result.folded.is_some() || !result.codes.is_empty()),

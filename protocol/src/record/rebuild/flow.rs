@@ -78,7 +78,7 @@ impl<V> Origin<V> {
     }
 
     /// Whether servers with different targets share one replicated candidate.
-    pub fn unites_copies(&self) -> bool {
+    pub(crate) fn unites_copies(&self) -> bool {
         match self {
             Self::Copies => true,
             Self::Target | Self::Views(_) => false,

@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// How the keys of these rows begin.
-pub const REBUILD_PREFIX: &str = "rebuild:";
+pub(crate) const REBUILD_PREFIX: &str = "rebuild:";
 
 /// The key of a target's row.
 pub fn rebuild_key(root: RootId, names: &Names) -> String {

@@ -1,7 +1,7 @@
-//! F: the classification, total and pure: phase, member states and queue in, one class out.
+//! F: the classification, total and pure: phase, replica states and queue in, one class out.
 
 use crate::observation::queue::{QueueDoubt, QueueView, Receipt};
-use crate::strategy::exchange::replica::{Found, MemberState};
+use crate::strategy::exchange::replica::{Found, ReplicaState};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
 
@@ -38,11 +38,11 @@ pub enum Cause {
     /// The queue proves nothing.
     #[strum(transparent)]
     Queue(QueueDoubt),
-    /// A member's identities fit no state.
+    /// A replica's identities fit no state.
     MemberUnknown,
-    /// A member is in a state that only cleanup can give.
+    /// A replica is in a state that only cleanup can give.
     MemberAhead,
-    /// A member does not answer.
+    /// A replica does not answer.
     MemberUnobserved,
     /// Cluster and bound inventory differ.
     InventoryDrift,
@@ -51,7 +51,6 @@ pub enum Cause {
 }
 
 impl Cause {
-    /// Every one.
     pub const ALL: [Self; 13] = [
         Self::Queue(QueueDoubt::NotFound),
         Self::Queue(QueueDoubt::SeveralEntries),
@@ -85,11 +84,11 @@ pub enum CleanupBlock {
     /// As for an unknown outcome.
     #[strum(transparent)]
     Evidence(Cause),
-    /// A member still has the pending mapping: it reverted or never applied.
+    /// A replica still has the pending mapping: it reverted or never applied.
     MemberPending,
     /// An identity differs under a name of the operation (G-2).
     UnsafeIdentity,
-    /// A drop failed on a member that still bears the name (G-4).
+    /// A drop failed on a replica that still bears the name (G-4).
     DropFailed,
     EpochLimit,
 }
@@ -197,12 +196,13 @@ impl Classification {
 }
 
 /// F, the whole table.
-pub fn classify(phase: Phase, states: &[&MemberState], queue: QueueSummary, drift: bool) -> Classification {
+pub fn classify(phase: Phase, states: &[&ReplicaState], queue: QueueSummary, drift: bool) -> Classification {
     if phase.is_final() {
         Classification::Nothing
     } else if phase == Phase::Prepared {
-        let ready =
-            !drift && all(states, |s| *s == MemberState::Pending) && queue == QueueSummary::NothingDispatched;
+        let ready = !drift
+            && all(states, |s| *s == ReplicaState::Pending)
+            && queue == QueueSummary::NothingDispatched;
         if ready { Classification::Ready } else { Classification::NotReady }
     } else if phase.is_cleanup() {
         cleanup(states, drift)
@@ -211,26 +211,26 @@ pub fn classify(phase: Phase, states: &[&MemberState], queue: QueueSummary, drif
     }
 }
 
-fn all(states: &[&MemberState], is: impl Fn(&MemberState) -> bool) -> bool {
+fn all(states: &[&ReplicaState], is: impl Fn(&ReplicaState) -> bool) -> bool {
     !states.is_empty() && states.iter().all(|s| is(s))
 }
 
-fn dispatched(states: &[&MemberState], queue: QueueSummary, drift: bool) -> Classification {
+fn dispatched(states: &[&ReplicaState], queue: QueueSummary, drift: bool) -> Classification {
     use Classification as C;
     if let Some(cause) = doubt(states, drift) {
         return C::OutcomeUnknown(cause);
     }
     // Somebody has removed the old table everywhere, and the statement can change nothing any more (G-6).
     let has_finished = matches!(queue, QueueSummary::TerminalSuccess | QueueSummary::TerminalFailure);
-    if has_finished && all(states, |s| *s == MemberState::Cleaned) {
+    if has_finished && all(states, |s| *s == ReplicaState::Cleaned) {
         return C::Committed;
     }
-    if states.iter().any(|s| matches!(s, MemberState::Retired(_) | MemberState::Cleaned)) {
+    if states.iter().any(|s| matches!(s, ReplicaState::Retired(_) | ReplicaState::Cleaned)) {
         return C::OutcomeUnknown(Cause::MemberAhead);
     }
-    let unobserved = states.iter().filter(|s| ***s == MemberState::Unobserved).count();
-    let pending = states.iter().any(|s| **s == MemberState::Pending);
-    let committed = states.iter().any(|s| **s == MemberState::Committed);
+    let unobserved = states.iter().filter(|s| ***s == ReplicaState::Unobserved).count();
+    let pending = states.iter().any(|s| **s == ReplicaState::Pending);
+    let committed = states.iter().any(|s| **s == ReplicaState::Committed);
     match queue {
         QueueSummary::Unknown(doubt) => C::OutcomeUnknown(Cause::Queue(doubt)),
         // Unreachable by the record's own check (epoch >= 1 here); said without guessing.
@@ -251,30 +251,30 @@ fn dispatched(states: &[&MemberState], queue: QueueSummary, drift: bool) -> Clas
     }
 }
 
-fn cleanup(states: &[&MemberState], drift: bool) -> Classification {
+fn cleanup(states: &[&ReplicaState], drift: bool) -> Classification {
     if let Some(cause) = doubt(states, drift) {
         let unsafe_identity =
-            states.iter().any(|s| matches!(s, MemberState::Unknown(m) if m.found != Found::Nothing));
+            states.iter().any(|s| matches!(s, ReplicaState::Unknown(m) if m.found != Found::Nothing));
         return Classification::CleanupBlocked(if unsafe_identity {
             CleanupBlock::UnsafeIdentity
         } else {
             CleanupBlock::Evidence(cause)
         });
     }
-    if states.iter().any(|s| **s == MemberState::Pending) {
+    if states.iter().any(|s| **s == ReplicaState::Pending) {
         return Classification::CleanupBlocked(CleanupBlock::MemberPending);
     }
-    let silent = states.iter().any(|s| **s == MemberState::Unobserved);
+    let silent = states.iter().any(|s| **s == ReplicaState::Unobserved);
     if states.is_empty() || silent {
         return Classification::CleanupBlocked(CleanupBlock::Evidence(Cause::MemberUnobserved));
     }
     Classification::Cleanup
 }
 
-fn doubt(states: &[&MemberState], drift: bool) -> Option<Cause> {
+fn doubt(states: &[&ReplicaState], drift: bool) -> Option<Cause> {
     if drift {
         Some(Cause::InventoryDrift)
-    } else if states.iter().any(|s| matches!(s, MemberState::Unknown(_))) {
+    } else if states.iter().any(|s| matches!(s, ReplicaState::Unknown(_))) {
         Some(Cause::MemberUnknown)
     } else {
         None

@@ -9,7 +9,7 @@ use crate::record::effect::RetiredName;
 use crate::record::{Destination, Dispatch, Record};
 use crate::strategy::decision::{Allowance, Evidence};
 use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
-use crate::strategy::exchange::replica::MemberState;
+use crate::strategy::exchange::replica::ReplicaState;
 use crate::types::identity::Action;
 use crate::types::limits::CLEANUP_EPOCHS_MAX;
 use crate::types::server_error::*;
@@ -56,7 +56,7 @@ impl Cleanup<'_> {
     /// The next step, or why none may be taken now. `Err(Classification::Cleanup)` means: wait and look again.
     pub(super) fn next(&self) -> Result<CleanupStep, Classification> {
         self.last_is_settled()?;
-        if self.evidence.states.values().all(|state| *state == MemberState::Cleaned) {
+        if self.evidence.states.values().all(|state| *state == ReplicaState::Cleaned) {
             return Ok(CleanupStep::Complete);
         }
         let keeps = *self.destination != Destination::Dropped;
@@ -88,12 +88,12 @@ impl Cleanup<'_> {
     /// finished on every replica. Under any other name it is renamed first.
     fn retire_or_drop(&self) -> Option<CleanupStep> {
         let states = self.evidence.states.values();
-        if states.clone().any(|state| *state == MemberState::Committed) {
+        if states.clone().any(|state| *state == ReplicaState::Committed) {
             return Some(CleanupStep::Retire(self.aside.to_owned()));
         }
         let in_use: Vec<&str> = states
             .filter_map(
-                |state| if let MemberState::Retired(name) = state { Some(name.as_str()) } else { None },
+                |state| if let ReplicaState::Retired(name) = state { Some(name.as_str()) } else { None },
             )
             .collect();
         let unaccounted: Vec<&str> =
@@ -115,7 +115,7 @@ impl Cleanup<'_> {
         repeats && last != self.absorbed.last_dispatch()
     }
 
-    /// G-4: the earlier entry is terminal on every member, or was not found for longer than the visibility wait.
+    /// G-4: the earlier entry is terminal on every replica, or was not found for longer than the visibility wait.
     fn last_is_settled(&self) -> Result<(), Classification> {
         let Some(last) = self.absorbed.last_dispatch() else {
             return if self.record.is_move() { Ok(()) } else { Err(Classification::Cleanup) };
@@ -137,7 +137,7 @@ impl Cleanup<'_> {
         }
     }
 
-    /// G-4: a drop that failed on a member still bearing the name.
+    /// G-4: a drop that failed on a replica still bearing the name.
     fn drop_has_not_failed(&self) -> Result<(), Classification> {
         let Some(Dispatch { action: Action::Drop, from, receipt: Some(Receipt { codes, .. }), .. }) =
             self.absorbed.last_dispatch()
@@ -148,7 +148,7 @@ impl Cleanup<'_> {
         let may_retry = self.record.epoch <= CLEANUP_EPOCHS_MAX - EPOCHS_RESERVED;
         let blocks = |code: &u32| *code != 0 && !(may_retry && RETRIED_ERRORS.contains(code));
         let failed = self.evidence.states.iter().any(|(server, state)| {
-            *state == MemberState::Retired(from.clone()) && codes.get(server).is_some_and(blocks)
+            *state == ReplicaState::Retired(from.clone()) && codes.get(server).is_some_and(blocks)
         });
         if failed && !self.allowance.retry_failed_drop {
             return Err(Classification::CleanupBlocked(CleanupBlock::DropFailed));

@@ -1,7 +1,7 @@
 //! a cleanup that keeps the old table. It ends when the table has the same name on every replica that has it.
 
 use super::cleanup::CleanupStep;
-use super::replica::MemberState;
+use super::replica::ReplicaState;
 use crate::record::{Destination, Record};
 use crate::strategy::decision::Evidence;
 use crate::types::identity::Action;
@@ -17,8 +17,8 @@ pub(super) fn next(
 ) -> CleanupStep {
     let in_use: Vec<&str> = (evidence.states.values())
         .filter_map(|state| match state {
-            MemberState::Committed => Some(aside),
-            MemberState::Retired(name) => Some(name.as_str()),
+            ReplicaState::Committed => Some(aside),
+            ReplicaState::Retired(name) => Some(name.as_str()),
             _ => None,
         })
         .collect();

@@ -14,8 +14,8 @@ pub(super) mod statements;
 pub mod step;
 
 use crate::authority::Now;
-use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueView;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::record::{Dispatch, Record};
 use crate::sql::parse::Statement;
 use crate::strategy::decision::Evidence;
@@ -45,7 +45,7 @@ pub(crate) fn statement(record: &Record, dispatch: &Dispatch) -> Option<Statemen
 /// What the replicas' answers and the DDL queue prove about the record.
 pub(crate) fn evidence(
     record: &Record,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
     queues: BTreeMap<u64, QueueView>,
 ) -> Evidence {
     let (states, drift) = replica::observe(record, answer);

@@ -1,15 +1,15 @@
-//! F: the state of one member, from the identities under every name of the operation.
+//! F: the state of one replica, from the identities under every name of the operation.
 
 use crate::observation::generation::{GenerationIdentity, TableFact};
-use crate::observation::inventory::{Inventory, MemberView};
-use crate::observation::members::MembersAnswer;
-use crate::record::{MemberTables, Record, Repair};
+use crate::observation::inventory::{Inventory, ReplicaView};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Record, Repair, ReplicaTables};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
-/// State of one member. Not a phase, not a queue result.
+/// State of one replica. Not a phase, not a queue result.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
-pub enum MemberState {
+pub enum ReplicaState {
     /// Target is the predecessor (or absent), candidate is the desired generation.
     Pending,
     /// Target is the desired generation; the candidate's name has the predecessor (or nothing).
@@ -24,7 +24,7 @@ pub enum MemberState {
     Unknown(Mismatch),
 }
 
-/// What makes a member UNKNOWN.
+/// What makes a replica UNKNOWN.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Mismatch {
     /// The first name that bears what it should not.
@@ -36,7 +36,6 @@ pub struct Mismatch {
 /// What was found under a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Found {
-    /// Nothing.
     Nothing,
     /// A known generation in the wrong place.
     Misplaced,
@@ -48,8 +47,8 @@ pub enum Found {
     NoGeneration,
 }
 
-impl MemberState {
-    /// What COMPLETED proves of every member (G-5), by whether there was an old table.
+impl ReplicaState {
+    /// What COMPLETED proves of every replica (G-5), by whether there was an old table.
     pub fn proved(replaced: bool) -> Self {
         if replaced { Self::Cleaned } else { Self::Committed }
     }
@@ -59,22 +58,22 @@ impl MemberState {
         self.into()
     }
 
-    /// Whether the member serves the desired generation.
+    /// Whether the replica serves the desired generation.
     pub fn is_published(&self) -> bool {
         matches!(self, Self::Committed | Self::Retired(_) | Self::Cleaned)
     }
 }
 
-/// F, of a member that is bound to the payload's tables.
-pub fn member_state(record: &Record, tables: &BTreeMap<String, TableFact>) -> MemberState {
+/// F, of a replica that is bound to the payload's tables.
+pub fn replica_state(record: &Record, tables: &BTreeMap<String, TableFact>) -> ReplicaState {
     let (predecessor, desired) = (record.payload.predecessor.clone(), record.payload.desired.clone());
-    state_against(record, &MemberTables { predecessor, desired }, tables)
+    state_against(record, &ReplicaTables { predecessor, desired }, tables)
 }
 
-/// F, P-3: of a member that is bound to `own`. Total. An answer that does not speak of every name of the operation is none (B-2).
-fn state_against(record: &Record, own: &MemberTables, tables: &BTreeMap<String, TableFact>) -> MemberState {
+/// F, P-3: of a replica that is bound to `own`. Total. An answer that does not speak of every name of the operation is none (B-2).
+fn state_against(record: &Record, own: &ReplicaTables, tables: &BTreeMap<String, TableFact>) -> ReplicaState {
     if record.all_names().iter().any(|name| !tables.contains_key(name)) {
-        return MemberState::Unobserved;
+        return ReplicaState::Unobserved;
     }
     let names = &record.payload.names;
     let at = |name: &str| tables.get(name).unwrap_or(&TableFact::Absent);
@@ -93,28 +92,28 @@ fn state_against(record: &Record, own: &MemberTables, tables: &BTreeMap<String, 
         None => absent(fact),
     };
     match retired.as_slice() {
-        [] if is_old(target) && candidate.identity() == desired => MemberState::Pending,
-        [] if serves && is_old(candidate) => MemberState::Committed,
+        [] if is_old(target) && candidate.identity() == desired => ReplicaState::Pending,
+        [] if serves && is_old(candidate) => ReplicaState::Committed,
         [] if serves && absent(candidate) && own.keeps_target() && record.phase.is_dispatched() => {
-            MemberState::Committed
+            ReplicaState::Committed
         }
-        [] if serves && absent(candidate) => MemberState::Cleaned,
-        [one] if serves && absent(candidate) && is_old(at(one)) => MemberState::Retired((*one).to_owned()),
-        _ => MemberState::Unknown(mismatch(record, own, tables)),
+        [] if serves && absent(candidate) => ReplicaState::Cleaned,
+        [one] if serves && absent(candidate) && is_old(at(one)) => ReplicaState::Retired((*one).to_owned()),
+        _ => ReplicaState::Unknown(mismatch(record, own, tables)),
     }
 }
 
-/// the names of a repair count as the candidate name. A member has at most one of them, and during cleanup the last.
+/// the names of a repair count as the candidate name. A replica has at most one of them, and during cleanup the last.
 fn state_in_repair(
     record: &Record,
     repair: &Repair,
-    own: &MemberTables,
+    own: &ReplicaTables,
     tables: &BTreeMap<String, TableFact>,
-) -> MemberState {
+) -> ReplicaState {
     let candidate = record.payload.names.candidate.as_str();
     let names = || [candidate].into_iter().chain(repair.fresh_names());
     if !record.phase.is_final() && names().any(|name| !tables.contains_key(name)) {
-        return MemberState::Unobserved;
+        return ReplicaState::Unobserved;
     }
     let borne = |name| Some((name, tables.get(name).filter(|fact| **fact != TableFact::Absent)?));
     let mut borne = names().filter_map(borne);
@@ -123,18 +122,18 @@ fn state_in_repair(
     renamed.insert(candidate.to_owned(), fact.clone());
     let is_alone = borne.next().is_none() && (record.epoch == 1 || Some(name) == repair.home());
     match state_against(record, own, &renamed) {
-        MemberState::Unknown(wrong) if wrong.name == candidate => {
-            MemberState::Unknown(Mismatch { name: name.to_owned(), ..wrong })
+        ReplicaState::Unknown(wrong) if wrong.name == candidate => {
+            ReplicaState::Unknown(Mismatch { name: name.to_owned(), ..wrong })
         }
-        MemberState::Pending | MemberState::Committed if !is_alone => {
-            MemberState::Unknown(Mismatch { name: name.to_owned(), found: Found::Misplaced })
+        ReplicaState::Pending | ReplicaState::Committed if !is_alone => {
+            ReplicaState::Unknown(Mismatch { name: name.to_owned(), found: Found::Misplaced })
         }
         state => state,
     }
 }
 
 /// The name to look at first: a foreign table weighs more than a misplaced one.
-fn mismatch(record: &Record, own: &MemberTables, tables: &BTreeMap<String, TableFact>) -> Mismatch {
+fn mismatch(record: &Record, own: &ReplicaTables, tables: &BTreeMap<String, TableFact>) -> Mismatch {
     let known: Vec<&GenerationIdentity> =
         own.predecessor.iter().chain(std::iter::once(&own.desired)).collect();
     let judge = |name: &String| {
@@ -159,48 +158,48 @@ fn mismatch(record: &Record, own: &MemberTables, tables: &BTreeMap<String, Table
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Drift(pub String);
 
-/// States of all bound members and whether the inventory drifted, from answers that may be partial.
+/// States of all bound replicas and whether the inventory drifted, from answers that may be partial.
 pub fn observe(
     record: &Record,
-    answer: &MembersAnswer,
-) -> (BTreeMap<ServerUuid, MemberState>, Option<Drift>) {
+    answer: &ReplicasAnswer,
+) -> (BTreeMap<ServerUuid, ReplicaState>, Option<Drift>) {
     let bound = &record.payload.inventory;
-    let mut states: BTreeMap<ServerUuid, MemberState> =
-        bound.members.iter().map(|m| (m.server_uuid.clone(), MemberState::Unobserved)).collect();
+    let mut states: BTreeMap<ServerUuid, ReplicaState> =
+        bound.replicas.iter().map(|m| (m.server_uuid.clone(), ReplicaState::Unobserved)).collect();
     let mut drift = None;
     let mut answered = std::collections::BTreeSet::new();
-    for member in &answer.members {
-        let view = MemberView { server_uuid: member.server_uuid.clone(), rows: member.view.clone() };
-        let found = if let Some(other) = record.extension.others.by_uuid(&member.server_uuid) {
+    for replica in &answer.replicas {
+        let view = ReplicaView { server_uuid: replica.server_uuid.clone(), rows: replica.view.clone() };
+        let found = if let Some(other) = record.extension.others.by_uuid(&replica.server_uuid) {
             let name =
-                member.tables.iter().find(|(_, fact)| **fact != TableFact::Absent).map(|(name, _)| name);
+                replica.tables.iter().find(|(_, fact)| **fact != TableFact::Absent).map(|(name, _)| name);
             let (name, other) = (name.map_or("a table", String::as_str), record.cluster().name_of(other));
             Err(Drift(format!(
                 "{other} does not hold the table, but has {name}; rename it there to a name of your own"
             )))
-        } else if answered.insert(&member.server_uuid) {
+        } else if answered.insert(&replica.server_uuid) {
             agrees(bound, &view)
         } else {
-            let named = bound.name_of_server(&member.server_uuid);
+            let named = bound.name_of_server(&replica.server_uuid);
             Err(Drift(format!("{named} responded twice: two rows or endpoints reach the same server")))
         };
         if let Err(found) = found {
             drift = drift.or(Some(found));
         }
-        if let Some(state) = states.get_mut(&member.server_uuid) {
-            let own = record.tables_of(&member.server_uuid);
+        if let Some(state) = states.get_mut(&replica.server_uuid) {
+            let own = record.tables_of(&replica.server_uuid);
             *state = match &record.extension.repair {
-                Some(repair) => state_in_repair(record, repair, &own, &member.tables),
-                None => state_against(record, &own, &member.tables),
+                Some(repair) => state_in_repair(record, repair, &own, &replica.tables),
+                None => state_against(record, &own, &replica.tables),
             };
         }
     }
     (states, drift)
 }
 
-/// Whether one member's own view is exactly the bound inventory, with itself local.
-fn agrees(bound: &Inventory, view: &MemberView) -> Result<(), Drift> {
-    let Some(member) = bound.by_uuid(&view.server_uuid) else {
+/// Whether one replica's own view is exactly the bound inventory, with itself local.
+fn agrees(bound: &Inventory, view: &ReplicaView) -> Result<(), Drift> {
+    let Some(replica) = bound.by_uuid(&view.server_uuid) else {
         return Err(Drift(format!(
             "server {} is not one of the replicas that the publication started with",
             view.server_uuid
@@ -213,19 +212,19 @@ fn agrees(bound: &Inventory, view: &MemberView) -> Result<(), Drift> {
         rows
     };
     let mut expected: Vec<_> =
-        bound.members.iter().map(|m| (m.shard, m.replica, m.host.as_str(), m.port)).collect();
+        bound.replicas.iter().map(|m| (m.shard, m.number, m.host.as_str(), m.port)).collect();
     expected.sort_unstable();
     if endpoints != expected {
         return Err(Drift(format!(
             "system.clusters on {} has changed since the publication started",
-            bound.name_of(member)
+            bound.name_of(replica)
         )));
     }
     let local: Vec<_> = view.rows.iter().filter(|r| r.is_local).map(|r| (r.shard, r.replica)).collect();
-    if local != [(member.shard, member.replica)] {
+    if local != [(replica.shard, replica.number)] {
         return Err(Drift(format!(
             "{} no longer has exactly its own row as is_local",
-            bound.name_of(member)
+            bound.name_of(replica)
         )));
     }
     Ok(())

@@ -7,14 +7,14 @@ use crate::strategy::decision::{Allowance, Decision, Evidence, Step};
 use crate::strategy::dispatches::{absorb, with_dispatch};
 use crate::strategy::exchange::classify::{Classification, QueueSummary, classify};
 use crate::strategy::exchange::cleanup::{Cleanup, CleanupStep};
-use crate::strategy::exchange::replica::MemberState;
+use crate::strategy::exchange::replica::ReplicaState;
 use crate::types::identity::{Action, Random};
 use crate::types::phase::{Actor, Edge, Phase, edge};
 
 /// Decides on a record after PREPARED (PREPARED itself is admission's, see [`crate::admission`]).
 pub fn step(record: &Record, evidence: &Evidence, allowance: Allowance, now: Now, random: &Random) -> Step {
     let absorbed = absorb(record, evidence);
-    let states: Vec<&MemberState> = evidence.states.values().collect();
+    let states: Vec<&ReplicaState> = evidence.states.values().collect();
     // the proof of a repair takes the place of the swap's queue result.
     let repaired = record.epoch == 1 && record.extension.repair.as_deref().is_some_and(Repair::is_finished);
     let queue = if repaired { QueueSummary::TerminalSuccess } else { summary(&absorbed, evidence) };

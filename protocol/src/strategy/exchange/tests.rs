@@ -1,6 +1,6 @@
 use super::classify::{Classification, CleanupBlock};
 use super::cleanup_health::{healthy, unfit};
-use super::replica::{Found, MemberState, Mismatch, member_state, observe};
+use super::replica::{Found, Mismatch, ReplicaState, observe, replica_state};
 use super::step::step;
 use crate::admission::samples::*;
 use crate::observation::generation::TableFact;
@@ -24,13 +24,13 @@ fn after(actions: &[Action], phase: Phase) -> Record {
     record
 }
 
-fn both(state: &MemberState) -> Evidence {
+fn both(state: &ReplicaState) -> Evidence {
     let states = [1, 2].map(|at| (server(at), state.clone())).into();
     Evidence { states, drift: None, queues: BTreeMap::new(), healthy: Some(true) }
 }
 
 fn retired() -> Evidence {
-    both(&MemberState::Retired(RETIRED.into()))
+    both(&ReplicaState::Retired(RETIRED.into()))
 }
 
 fn terminal(code: u32) -> QueueView {
@@ -55,7 +55,7 @@ fn a_publication_that_retains_its_old_table_renames_it_only_while_the_new_one_is
     let mut record = after(&[Action::Publish], Phase::Committed);
     account(&mut record, 0);
     record.extension.retention.seconds = Some(60);
-    let evidence = both(&MemberState::Committed);
+    let evidence = both(&ReplicaState::Committed);
     assert!(matches!(stepped(&record, &evidence, false).decision, Decision::Dispatch(_)));
     assert_eq!(
         stepped(&record, &Evidence { healthy: Some(false), ..evidence }, false).decision,
@@ -67,7 +67,7 @@ fn a_publication_that_retains_its_old_table_renames_it_only_while_the_new_one_is
 #[test]
 fn the_receipt_of_a_failed_rename_is_stored_before_it_is_repeated() {
     let mut record = after(&[Action::Publish, Action::Retire], Phase::RetirePending);
-    let evidence = Evidence { queues: [(2, terminal(241))].into(), ..both(&MemberState::Committed) };
+    let evidence = Evidence { queues: [(2, terminal(241))].into(), ..both(&ReplicaState::Committed) };
     let first = stepped(&record, &evidence, false);
     let Decision::Store(stored) = first.decision else { panic!("{first:?}") };
     record = *stored;
@@ -95,7 +95,7 @@ fn a_drop_on_a_busy_host_is_retried_until_two_cleanup_epochs_are_left() {
 fn only_the_replica_that_has_lost_a_part_holds_back_the_cleanup() {
     let (record, mut answer) = (prepared(2), admissible(2));
     assert_eq!(healthy(&record, &answer), Some(true));
-    answer.members[1].health.as_mut().unwrap().lost_parts = 1;
+    answer.replicas[1].health.as_mut().unwrap().lost_parts = 1;
     assert_eq!(healthy(&record, &answer), Some(false));
     let findings = unfit(&record, Classification::Cleanup, &answer);
     assert_eq!(findings.len(), 1);
@@ -138,11 +138,11 @@ fn a_late_receipt_is_stored_without_advancing_a_statement_whose_entry_is_not_fou
 #[test]
 fn a_member_that_keeps_its_target_and_has_no_candidate_is_committed_until_the_cleanup() {
     for (phase, state) in
-        [(Phase::InProgress, MemberState::Committed), (Phase::Committed, MemberState::Cleaned)]
+        [(Phase::InProgress, ReplicaState::Committed), (Phase::Committed, ReplicaState::Cleaned)]
     {
         let mut record = after(&[Action::Publish], phase);
         record.payload.predecessor = Some(generation(NEW));
-        assert_eq!(member_state(&record, &tables(&[(TARGET, Some(NEW)), (CANDIDATE, None)])), state);
+        assert_eq!(replica_state(&record, &tables(&[(TARGET, Some(NEW)), (CANDIDATE, None)])), state);
     }
 }
 
@@ -171,24 +171,24 @@ fn a_member_has_one_name_of_a_repair_and_during_cleanup_the_last() {
     let state = |record: &Record, found: &[(&str, Option<u32>)]| {
         let (mut record, mut answer) = (record.clone(), admissible(2));
         record.extension.repair = Some(Box::new(repair.clone()));
-        answer.members[0].tables = tables(found);
+        answer.replicas[0].tables = tables(found);
         observe(&record, &answer).0[&server(1)].clone()
     };
-    let unknown = |name: &str, found| MemberState::Unknown(Mismatch { name: name.into(), found });
+    let unknown = |name: &str, found| ReplicaState::Unknown(Mismatch { name: name.into(), found });
     let swapping = after(&[Action::Publish], Phase::InProgress);
     let cleaning = after(&[Action::Publish, Action::Retire], Phase::RetirePending);
     for (record, target, candidate, fresh, expected) in [
-        (&swapping, NEW, Some(OLD), None, MemberState::Committed),
-        (&swapping, OLD, None, Some(NEW), MemberState::Pending),
+        (&swapping, NEW, Some(OLD), None, ReplicaState::Committed),
+        (&swapping, OLD, None, Some(NEW), ReplicaState::Pending),
         (&swapping, NEW, Some(OLD), Some(ALIEN), unknown(CANDIDATE, Found::Misplaced)),
         (&swapping, NEW, None, Some(ALIEN), unknown(FRESH, Found::Foreign)),
         (&swapping, ALIEN, None, Some(OLD), unknown(TARGET, Found::Foreign)),
-        (&cleaning, NEW, None, Some(OLD), MemberState::Committed),
+        (&cleaning, NEW, None, Some(OLD), ReplicaState::Committed),
         (&cleaning, NEW, Some(OLD), None, unknown(CANDIDATE, Found::Misplaced)),
     ] {
         let found = [(TARGET, Some(target)), (CANDIDATE, candidate), (FRESH, fresh), (RETIRED, None)];
         assert_eq!(state(record, &found), expected, "{found:?}");
     }
     // This answer does not speak of the repair's name.
-    assert_eq!(state(&swapping, &[(TARGET, Some(NEW)), (CANDIDATE, Some(OLD))]), MemberState::Unobserved);
+    assert_eq!(state(&swapping, &[(TARGET, Some(NEW)), (CANDIDATE, Some(OLD))]), ReplicaState::Unobserved);
 }

@@ -1,6 +1,6 @@
 //! T-4: whether a REPLACE that got no answer has replaced one partition in one replica group.
 
-use crate::observation::partitions::{MemberPartitions, Replica, TableLog};
+use crate::observation::partitions::{Answering, ReplicaPartitions, TableLog};
 use crate::record::Mark;
 
 /// One partition of one group, and what the record holds from before the statement.
@@ -8,7 +8,7 @@ pub(super) struct Question<'a> {
     pub(super) partition: &'a str,
     pub(super) mark: Mark,
     pub(super) log_index: u64,
-    pub(super) replicas: &'a [Replica<'a>],
+    pub(super) replicas: &'a [Answering<'a>],
 }
 
 impl Question<'_> {
@@ -38,13 +38,13 @@ impl Question<'_> {
     }
 
     /// A replacement removes every block that existed before it, and merges keep the lowest block number.
-    pub(super) fn has_old_parts(&self, its: &MemberPartitions) -> bool {
+    pub(super) fn has_old_parts(&self, its: &ReplicaPartitions) -> bool {
         let parts = its.target.partitions.get(self.partition);
         parts.zip(self.mark.block).is_some_and(|(parts, block)| parts.lowest <= block)
     }
 
     /// The partition was made of the source's own files. Outdated parts count for as long as the server keeps them.
-    fn has_new_parts(&self, its: &MemberPartitions) -> bool {
+    fn has_new_parts(&self, its: &ReplicaPartitions) -> bool {
         let Some(parts) = its.target.partitions.get(self.partition) else { return false };
         let linked = its.links.iter().filter(|(id, block, _)| id == self.partition && *block >= parts.lowest);
         let wanted = its.source.rows(self.partition);
@@ -52,7 +52,7 @@ impl Question<'_> {
     }
 
     /// The log has every entry since the mark, and none of them replaces the partition.
-    fn log_rules_out(&self, its: &MemberPartitions) -> bool {
+    fn log_rules_out(&self, its: &ReplicaPartitions) -> bool {
         its.log.as_ref().is_some_and(|log| {
             let since: Vec<u64> =
                 log.entries.iter().copied().filter(|entry| *entry >= self.log_index).collect();
@@ -68,7 +68,7 @@ impl Question<'_> {
         })
     }
 
-    fn all(&self, holds: impl Fn(&MemberPartitions) -> bool) -> bool {
+    fn all(&self, holds: impl Fn(&ReplicaPartitions) -> bool) -> bool {
         self.replicas.iter().all(|(_, its)| holds(its))
     }
 }

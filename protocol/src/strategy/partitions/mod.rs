@@ -21,15 +21,15 @@ use crate::admission::preflight::versions::line;
 use crate::authority::local::{LocalOrder, LocalOutcome, SyncAsk};
 use crate::authority::{Now, Write};
 use crate::observation::generation::{GenerationIdentity, TableFact};
-use crate::observation::inventory::Member;
-use crate::observation::members::MembersAnswer;
-use crate::observation::partitions::{PartitionAnswer, PartitionAsk, Replica};
+use crate::observation::inventory::Replica;
+use crate::observation::partitions::{Answering, PartitionAnswer, PartitionAsk};
+use crate::observation::replicas::ReplicasAnswer;
 use crate::observation::unread::read_failures;
 use crate::record::{Group, Partial, PartialStep, Record, VerdictNote};
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::strategy::exchange::classify::{Cause, Classification};
-use crate::strategy::exchange::replica::{MemberState, observe};
+use crate::strategy::exchange::replica::{ReplicaState, observe};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -115,7 +115,7 @@ pub(crate) struct Replacement<'a> {
 }
 
 /// Each group's progress, with the answers of its replicas.
-type Groups<'a> = [(&'a Group, Vec<Replica<'a>>)];
+type Groups<'a> = [(&'a Group, Vec<Answering<'a>>)];
 
 impl<'a> Replacement<'a> {
     /// None unless the record replaces partitions and has not committed.
@@ -124,7 +124,7 @@ impl<'a> Replacement<'a> {
         Some(Self { record, partial, now, random, revert: None })
     }
 
-    /// The names that every member is asked about.
+    /// The names that every replica is asked about.
     pub(crate) fn names(&self) -> Vec<String> {
         let mut names = self.record.all_names();
         names.extend(self.partial.twin.as_ref().map(|twin| twin.name.clone()));
@@ -153,16 +153,16 @@ impl<'a> Replacement<'a> {
         self.partial.stage == PartialStep::Idle && self.partial.partitions.len() > BATCH
     }
 
-    /// F: a member is `Pending` while it has the recorded target and source, whatever their partitions hold.
+    /// F: a replica is `Pending` while it has the recorded target and source, whatever their partitions hold.
     pub(crate) fn states(
         &self,
-        members: &MembersAnswer,
-    ) -> (BTreeMap<ServerUuid, MemberState>, Option<Stop>) {
-        let mut renamed = members.clone();
+        replicas: &ReplicasAnswer,
+    ) -> (BTreeMap<ServerUuid, ReplicaState>, Option<Stop>) {
+        let mut renamed = replicas.clone();
         if let PartialStep::Fencing(next) = &self.partial.stage {
-            for member in &mut renamed.members {
-                if let Some(source) = member.tables.remove(next).filter(|fact| *fact != TableFact::Absent) {
-                    member.tables.insert(self.record.payload.names.candidate.clone(), source);
+            for replica in &mut renamed.replicas {
+                if let Some(source) = replica.tables.remove(next).filter(|fact| *fact != TableFact::Absent) {
+                    replica.tables.insert(self.record.payload.names.candidate.clone(), source);
                 }
             }
         }
@@ -171,19 +171,19 @@ impl<'a> Replacement<'a> {
             class: Classification::OutcomeUnknown(cause),
             finding: Rule::T4.blocks(ErrorCode::OutcomeUnknown, format!("{}: {message}", cause.as_str())),
         };
-        let odd = states.iter().find(|(_, state)| **state != MemberState::Pending);
-        let odd = odd.filter(|_| !(self.is_reverting() && self.has_target(members)));
+        let odd = states.iter().find(|(_, state)| **state != ReplicaState::Pending);
+        let odd = odd.filter(|_| !(self.is_reverting() && self.has_target(replicas)));
         let stop = drift.map(|drift| unknown(Cause::InventoryDrift, drift.0)).or_else(|| {
             let (server, state) = odd?;
-            let member = self.record.payload.inventory.name_of_server(server);
+            let replica = self.record.payload.inventory.name_of_server(server);
             let silent =
-                || Rule::B2.waits(ErrorCode::EndpointUnavailable, format!("{member} does not respond"));
+                || Rule::B2.waits(ErrorCode::EndpointUnavailable, format!("{replica} does not respond"));
             let (target, source) = (self.target(), self.source());
             Some(match state {
-                MemberState::Unobserved => read_failures(&members.failures).unwrap_or_else(silent).into(),
+                ReplicaState::Unobserved => read_failures(&replicas.failures).unwrap_or_else(silent).into(),
                 _ => unknown(
                     Cause::MemberUnknown,
-                    format!("{target} or {source} is missing or changed on {member}"),
+                    format!("{target} or {source} is missing or changed on {replica}"),
                 ),
             })
         });
@@ -204,9 +204,9 @@ impl<'a> Replacement<'a> {
     pub(crate) fn is_quiet(&self, answer: &PartitionAnswer) -> Result<(), Stop> {
         let groups = self.groups(answer)?;
         let busy = groups.iter().flat_map(|(_, replicas)| replicas).find(|(_, its)| its.running > 0);
-        busy.map_or(Ok(()), |(member, _)| {
+        busy.map_or(Ok(()), |(replica, _)| {
             let message =
-                format!("a statement of this publication is still running on {}", self.name_of(member));
+                format!("a statement of this publication is still running on {}", self.name_of(replica));
             Err(Rule::T4.waits(ErrorCode::OutcomeUnknown, message).into())
         })
     }
@@ -225,17 +225,17 @@ impl<'a> Replacement<'a> {
 
     pub(crate) fn is_synced(&self, outcomes: &[LocalOutcome]) -> Result<(), Stop> {
         for (at, ask) in self.syncs().iter().enumerate() {
-            let (member, table) =
+            let (replica, table) =
                 (self.record.payload.inventory.name_of_server(&ask.server), &ask.table.table);
             return Err(match outcomes.get(at) {
                 Some(LocalOutcome::Done) => continue,
                 Some(LocalOutcome::Failed(ACCESS_DENIED)) => {
                     let message = format!(
-                        "grants: on {member} the operator's user lacks SYSTEM SYNC REPLICA ON {table}"
+                        "grants: on {replica} the operator's user lacks SYSTEM SYNC REPLICA ON {table}"
                     );
                     Rule::B4.blocks(ErrorCode::AccessDenied, message).into()
                 }
-                _ => lagging(table, &member),
+                _ => lagging(table, &replica),
             });
         }
         Ok(())
@@ -264,34 +264,37 @@ impl<'a> Replacement<'a> {
     }
 
     /// The next write. The reads were made in the order of the methods above.
-    pub(crate) fn decide(&self, members: &MembersAnswer, answer: &PartitionAnswer) -> Result<Write, Stop> {
+    pub(crate) fn decide(&self, replicas: &ReplicasAnswer, answer: &PartitionAnswer) -> Result<Write, Stop> {
         let groups = self.groups(answer)?;
-        if let Some(turned) = self.turn_back(members, &groups) {
+        if let Some(turned) = self.turn_back(replicas, &groups) {
             return turned;
         }
         let needs_twin = self.partial.retain_seconds.is_some() && self.partial.verified_twin().is_none();
         match &self.partial.stage {
-            PartialStep::Withdrawing(cause) => self.withdraw(members, *cause),
+            PartialStep::Withdrawing(cause) => self.withdraw(replicas, *cause),
             PartialStep::Idle | PartialStep::CreatingTwin if self.is_hopeless(&groups) => {
-                self.withdraw(members, self.final_error())
+                self.withdraw(replicas, self.final_error())
             }
-            PartialStep::Idle if needs_twin && !self.partial.reverts => self.create_twin(members, &groups),
-            PartialStep::CreatingTwin => self.create_twin(members, &groups),
-            PartialStep::FillingTwin => self.rename_twin(members, None),
-            PartialStep::RenamingTwin(next) => self.rename_twin(members, Some(next)),
-            PartialStep::CheckingTwin => self.verify_twin(members, &groups),
-            PartialStep::Idle if replace::is_replaced(self.partial) => self.commit(members, &groups),
-            PartialStep::Idle => self.replace(members, &groups),
-            PartialStep::Replacing => Ok(self.settle_or_fence(members, &groups)),
-            PartialStep::Fencing(next) => self.fence(members, next),
+            PartialStep::Idle if needs_twin && !self.partial.reverts => self.create_twin(replicas, &groups),
+            PartialStep::CreatingTwin => self.create_twin(replicas, &groups),
+            PartialStep::FillingTwin => self.rename_twin(replicas, None),
+            PartialStep::RenamingTwin(next) => self.rename_twin(replicas, Some(next)),
+            PartialStep::CheckingTwin => self.verify_twin(replicas, &groups),
+            PartialStep::Idle if replace::is_replaced(self.partial) => self.commit(replicas, &groups),
+            PartialStep::Idle => self.replace(replicas, &groups),
+            PartialStep::Replacing => Ok(self.settle_or_fence(replicas, &groups)),
+            PartialStep::Fencing(next) => self.fence(replicas, next),
             PartialStep::Judging(_) => self.judge(&groups),
         }
     }
 
-    fn groups<'b>(&'b self, answer: &'b PartitionAnswer) -> Result<Vec<(&'b Group, Vec<Replica<'b>>)>, Stop> {
+    fn groups<'b>(
+        &'b self,
+        answer: &'b PartitionAnswer,
+    ) -> Result<Vec<(&'b Group, Vec<Answering<'b>>)>, Stop> {
         let payload = &self.record.payload;
         let replicas = answer.by_group(&payload.inventory, &self.record.groups())?;
-        let shards = replicas.iter().map(|group| group.first().map(|(member, _)| member.shard));
+        let shards = replicas.iter().map(|group| group.first().map(|(replica, _)| replica.shard));
         if !shards.eq(self.partial.groups.iter().map(|group| Some(group.shard))) {
             let finding =
                 Rule::T4.blocks(ErrorCode::OutcomeUnknown, "InventoryDrift: the shards have changed");
@@ -300,45 +303,45 @@ impl<'a> Replacement<'a> {
         Ok(self.partial.groups.iter().zip(replicas).collect())
     }
 
-    /// The members whose target is replicated, with that table.
+    /// The replicas whose target is replicated, with that table.
     fn replicated(&self) -> impl Iterator<Item = (ServerUuid, GenerationIdentity)> {
         let payload = &self.record.payload;
-        let all = payload.inventory.members.iter().zip(self.record.tables());
-        all.filter_map(|(member, own)| {
-            Some((member.server_uuid.clone(), own.predecessor.filter(GenerationIdentity::is_replicated)?))
+        let all = payload.inventory.replicas.iter().zip(self.record.tables());
+        all.filter_map(|(replica, own)| {
+            Some((replica.server_uuid.clone(), own.predecessor.filter(GenerationIdentity::is_replicated)?))
         })
     }
 
     fn has_plain_target(&self) -> bool {
-        self.replicated().count() < self.record.payload.inventory.members.len()
+        self.replicated().count() < self.record.payload.inventory.replicas.len()
     }
 
-    /// Whether a REPLACE that this member gets runs on every shard, on replicas that the `Replicated` database chooses. Only the
-    /// version of the member that gets it matters, so the others may have another (T-3).
-    fn spreads(&self, members: &MembersAnswer, member: &Member) -> bool {
+    /// Whether a REPLACE that this replica gets runs on every shard, on replicas that the `Replicated` database chooses. Only the
+    /// version of the replica that gets it matters, so the others may have another (T-3).
+    fn spreads(&self, replicas: &ReplicasAnswer, replica: &Replica) -> bool {
         self.record.extension.database.is_some()
             && self.record.payload.inventory.is_sharded()
-            && is_before(members, member, REPLACES_LOCALLY)
+            && is_before(replicas, replica, REPLACES_LOCALLY)
     }
 
-    /// The members that do not have a table of this name.
-    fn lacking(&self, members: &MembersAnswer, name: &str) -> Vec<&'a Member> {
-        let all = self.record.payload.inventory.members.iter();
-        all.filter(|member| identity(members, member, name).is_none()).collect()
+    /// The replicas that do not have a table of this name.
+    fn lacking(&self, replicas: &ReplicasAnswer, name: &str) -> Vec<&'a Replica> {
+        let all = self.record.payload.inventory.replicas.iter();
+        all.filter(|replica| identity(replicas, replica, name).is_none()).collect()
     }
 
-    /// A CREATE or a RENAME for each of these members. A `Replicated` database passes one statement on to the others.
+    /// A CREATE or a RENAME for each of these replicas. A `Replicated` database passes one statement on to the others.
     fn on_each<'m>(
         &self,
-        members: &[&'m Member],
-        statement: impl Fn(&Member) -> Local,
-    ) -> Vec<(&'m Member, Local)> {
-        let count = if self.record.extension.database.is_some() { 1 } else { members.len() };
-        members.iter().take(count).map(|member| (*member, statement(member))).collect()
+        replicas: &[&'m Replica],
+        statement: impl Fn(&Replica) -> Local,
+    ) -> Vec<(&'m Replica, Local)> {
+        let count = if self.record.extension.database.is_some() { 1 } else { replicas.len() };
+        replicas.iter().take(count).map(|replica| (*replica, statement(replica))).collect()
     }
 
-    fn rename(&self, members: &[&'a Member], from: &str, to: &str) -> Vec<(&'a Member, Local)> {
-        self.on_each(members, |_| Local::Rename(vec![(self.table(from), self.table(to))]))
+    fn rename(&self, replicas: &[&'a Replica], from: &str, to: &str) -> Vec<(&'a Replica, Local)> {
+        self.on_each(replicas, |_| Local::Rename(vec![(self.table(from), self.table(to))]))
     }
 
     /// The record with one more repeat, once the pause after the last one is over.
@@ -359,11 +362,11 @@ impl<'a> Replacement<'a> {
         })
     }
 
-    fn write(&self, partial: Partial, statements: Vec<(&Member, Local)>) -> Write {
+    fn write(&self, partial: Partial, statements: Vec<(&Replica, Local)>) -> Write {
         let mut record = self.record.clone();
         record.payload.updated_ms = self.now.wall_ms;
-        let order = |(at, (member, statement)): (u64, (&Member, Local))| LocalOrder {
-            server: member.server_uuid.clone(),
+        let order = |(at, (replica, statement)): (u64, (&Replica, Local))| LocalOrder {
+            server: replica.server_uuid.clone(),
             statement,
             token: CorrelationToken::draw(record.operation, Action::Publish, at, self.random),
         };
@@ -386,24 +389,28 @@ impl<'a> Replacement<'a> {
         TableName { database: self.record.payload.names.database.clone(), table: name.to_owned() }
     }
 
-    fn name_of(&self, member: &Member) -> String {
-        self.record.payload.inventory.name_of(member)
+    fn name_of(&self, replica: &Replica) -> String {
+        self.record.payload.inventory.name_of(replica)
     }
 }
 
-fn identity<'a>(members: &'a MembersAnswer, member: &Member, name: &str) -> Option<&'a GenerationIdentity> {
-    members.members.iter().find(|its| its.server_uuid == member.server_uuid)?.tables.get(name)?.identity()
+fn identity<'a>(
+    replicas: &'a ReplicasAnswer,
+    replica: &Replica,
+    name: &str,
+) -> Option<&'a GenerationIdentity> {
+    replicas.replicas.iter().find(|its| its.server_uuid == replica.server_uuid)?.tables.get(name)?.identity()
 }
 
 /// A version that cannot be read counts as an older one.
-fn is_before(members: &MembersAnswer, member: &Member, version: (u32, u32)) -> bool {
-    let answer = members.members.iter().find(|its| its.server_uuid == member.server_uuid);
+fn is_before(replicas: &ReplicasAnswer, replica: &Replica, version: (u32, u32)) -> bool {
+    let answer = replicas.replicas.iter().find(|its| its.server_uuid == replica.server_uuid);
     answer.and_then(|its| line(&its.server_version)) < Some(version)
 }
 
-fn lagging(table: &str, member: &str) -> Stop {
+fn lagging(table: &str, replica: &str) -> Stop {
     const REMEDY: &str =
         "Look at system.replication_queue on that replica. The publication continues when it has caught up.";
-    let message = format!("{member} has not caught up with the replication log of {table}");
+    let message = format!("{replica} has not caught up with the replication log of {table}");
     Rule::T4.waits(ErrorCode::CandidateNotConverged, message).remedied(REMEDY).into()
 }

@@ -5,11 +5,12 @@ use super::{BATCH, BY_HAND, Groups, Replacement, Stop, Write, identity, is_befor
 use crate::admission::partitions::shown;
 use crate::admission::partitions::ttl::{other_deadline, other_ttl};
 use crate::authority::local::LocalOutcome;
-use crate::observation::inventory::Member;
-use crate::observation::members::MembersAnswer;
-use crate::observation::partitions::Replica;
+use crate::observation::inventory::Replica;
+use crate::observation::partitions::Answering;
 use crate::observation::queue::{QueueDoubt, Receipt};
+use crate::observation::replicas::ReplicasAnswer;
 use crate::record::{Group, Mark, Partial, PartialStep};
+use crate::sql::engine::EngineName;
 use crate::sql::local::Local;
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::code::ErrorCode;
@@ -32,7 +33,7 @@ fn is_open(group: &Group) -> bool {
 }
 
 /// Whether this replica has the source's parts as they were admitted.
-fn has_source(group: &Group, (_, its): &Replica<'_>) -> bool {
+fn has_source(group: &Group, (_, its): &Answering<'_>) -> bool {
     its.source.version() == group.source
 }
 
@@ -61,7 +62,7 @@ pub(super) fn acknowledge(partial: &mut Partial, outcomes: &[LocalOutcome]) {
 }
 
 /// What the group's replicas hold of a partition of the target now.
-pub(super) fn mark(replicas: &[Replica<'_>], partition: &str) -> Mark {
+pub(super) fn mark(replicas: &[Answering<'_>], partition: &str) -> Mark {
     let held = || replicas.iter().filter_map(|(_, its)| its.target.partitions.get(partition));
     let rows = held().map(|parts| parts.rows).max().unwrap_or(0);
     Mark { block: held().map(|parts| parts.highest).max(), rows, replaced: false }
@@ -69,7 +70,7 @@ pub(super) fn mark(replicas: &[Replica<'_>], partition: &str) -> Mark {
 
 impl Replacement<'_> {
     /// Stores the block numbers, and sends one statement to one replica of each group.
-    pub(super) fn replace(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
+    pub(super) fn replace(&self, servers: &ReplicasAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
         let mut partial = match self.record.first_candidate() == self.source() {
             true => self.partial.clone(),
             false => {
@@ -79,12 +80,12 @@ impl Replacement<'_> {
         let mut executors = Vec::new();
         for (group, replicas) in groups.iter().filter(|(group, _)| is_open(group)) {
             if self.partial.reverts {
-                self.has_twin(members, replicas.iter().map(|(member, _)| *member))?;
+                self.has_twin(servers, replicas.iter().map(|(server, _)| *server))?;
             }
             executors.push(self.executor(group, replicas, partial.repeats)?);
             self.follows_the_ttl(group, replicas)?;
         }
-        let spreader = executors.iter().position(|executor| self.spreads(members, executor));
+        let spreader = executors.iter().position(|executor| self.spreads(servers, executor));
         let open = partial.groups.iter_mut().zip(groups).filter(|(next, _)| is_open(next));
         let mut statements = Vec::new();
         for ((next, (group, replicas)), executor) in open.zip(executors) {
@@ -101,7 +102,7 @@ impl Replacement<'_> {
                 // The database chooses the replica that runs the statement.
                 return Err(self.lacks_source(other));
             }
-            let health = members.members.iter().find(|its| its.server_uuid == executor.server_uuid);
+            let health = servers.replicas.iter().find(|its| its.server_uuid == executor.server_uuid);
             next.log_index =
                 health.and_then(|its| its.health.as_ref()).map_or(0, |health| health.log_max_index);
             let (table, from) = (self.table(self.target()), self.table(self.source()));
@@ -124,7 +125,7 @@ impl Replacement<'_> {
     }
 
     /// T-2: the target's TTL may have changed since the source was admitted, or since the twin was made.
-    fn follows_the_ttl(&self, group: &Group, replicas: &[Replica<'_>]) -> Result<(), Stop> {
+    fn follows_the_ttl(&self, group: &Group, replicas: &[Answering<'_>]) -> Result<(), Stop> {
         let (target, source) = (self.target(), self.source());
         let mut whole = replicas.iter().filter(|replica| has_source(group, replica));
         let other = whole.find_map(|(_, its)| {
@@ -135,24 +136,30 @@ impl Replacement<'_> {
         })
     }
 
-    fn lacks_source(&self, member: &Member) -> Stop {
+    fn lacks_source(&self, replica: &Replica) -> Stop {
         let message = format!(
             "candidate: {} on {} no longer has the parts that were admitted",
             self.source(),
-            self.name_of(member)
+            self.name_of(replica)
         );
         let finding = Rule::T3.blocks(ErrorCode::CandidateInvalid, message).remedied(BY_HAND);
         Stop { class: self.failure(), finding }
     }
 
     /// T-3: a replica that lacks a part of the source would take that part from every replica of the target.
-    fn executor<'m>(&self, group: &Group, replicas: &[Replica<'m>], turn: u32) -> Result<&'m Member, Stop> {
-        let whole: Vec<&Replica<'m>> = replicas.iter().filter(|replica| has_source(group, replica)).collect();
+    fn executor<'m>(
+        &self,
+        group: &Group,
+        replicas: &[Answering<'m>],
+        turn: u32,
+    ) -> Result<&'m Replica, Stop> {
+        let whole: Vec<&Answering<'m>> =
+            replicas.iter().filter(|replica| has_source(group, replica)).collect();
         if let Some((first, _)) = replicas.first().filter(|_| whole.is_empty()) {
             return Err(self.lacks_source(first));
         }
-        let writable: Vec<&Member> =
-            whole.iter().filter(|(_, its)| !its.readonly).map(|(member, _)| *member).collect();
+        let writable: Vec<&Replica> =
+            whole.iter().filter(|(_, its)| !its.readonly).map(|(server, _)| *server).collect();
         writable.get(turn as usize % writable.len().max(1)).copied().ok_or_else(|| {
             let message =
                 format!("target: {} is read-only on every replica of shard {}", self.target(), group.shard);
@@ -161,7 +168,7 @@ impl Replacement<'_> {
     }
 
     /// The statement is not known to be done. Unless that is proved now, the source is renamed so that it cannot run late.
-    pub(super) fn settle_or_fence(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Write {
+    pub(super) fn settle_or_fence(&self, replicas: &ReplicasAnswer, groups: &Groups<'_>) -> Write {
         let mut partial = self.partial.clone();
         for (group, at, question) in self.open_questions(groups) {
             partial.groups[group].marks[at].replaced = question.is_proved();
@@ -171,19 +178,19 @@ impl Replacement<'_> {
         }
         let names = &self.record.payload.names;
         let next = if partial.reverts { self.fresh_twin() } else { names.fresh_source(self.random) };
-        let statements = self.rename(&self.lacking(members, &next), self.source(), &next);
+        let statements = self.rename(&self.lacking(replicas, &next), self.source(), &next);
         self.write(Partial { stage: PartialStep::Fencing(next), ..partial }, statements)
     }
 
     /// The old name is never used again, so a RENAME that comes twice or late only fails.
-    pub(super) fn fence(&self, members: &MembersAnswer, next: &str) -> Result<Write, Stop> {
-        let (source, mut lacking) = (self.source(), self.lacking(members, next));
+    pub(super) fn fence(&self, replicas: &ReplicasAnswer, next: &str) -> Result<Write, Stop> {
+        let (source, mut lacking) = (self.source(), self.lacking(replicas, next));
         if self.is_reverting() {
             // A source that is gone is fenced too.
-            lacking.retain(|member| identity(members, member, source).is_some());
+            lacking.retain(|replica| identity(replicas, replica, source).is_some());
         }
-        if let Some(member) = lacking.first() {
-            let what = format!("{source} is not renamed to {next} on {}", self.name_of(member));
+        if let Some(replica) = lacking.first() {
+            let what = format!("{source} is not renamed to {next} on {}", self.name_of(replica));
             let partial = self.repeating(unknown(), &what)?;
             return Ok(self.write(partial, self.rename(&lacking, source, next)));
         }
@@ -224,21 +231,21 @@ impl Replacement<'_> {
     }
 
     /// T-4: every replica has applied every range. From here on the source is the table to drop.
-    pub(super) fn commit(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
+    pub(super) fn commit(&self, replicas: &ReplicasAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
         for (_, _, question) in self.questions(groups) {
-            for (member, its) in question.replicas {
-                if !its.target.engine.starts_with("Replicated") {
-                    self.outlasts_a_restart(members, &question, (member, its))?;
+            for (replica, its) in question.replicas {
+                if !its.target.engine.is_replicated() {
+                    self.outlasts_a_restart(replicas, &question, (replica, its))?;
                 }
                 if its.queued_ranges > 0 || question.has_old_parts(its) {
-                    return Err(lagging(self.target(), &self.name_of(member)));
+                    return Err(lagging(self.target(), &self.name_of(replica)));
                 }
                 if its.target.rows(question.partition) == 0 && its.source.rows(question.partition) > 0 {
                     let message = format!(
                         "partition {} of {} is empty on {} although it was replaced; {} is kept",
                         question.partition,
                         self.target(),
-                        self.name_of(member),
+                        self.name_of(replica),
                         self.source()
                     );
                     let finding = Rule::T4.blocks(ErrorCode::PartialTerminal, message).remedied(BY_HAND);
@@ -252,7 +259,8 @@ impl Replacement<'_> {
         let mut write = self.write(Partial { groups: Vec::new(), ..self.partial.clone() }, Vec::new());
         write.record.turn();
         let payload = &mut write.record.payload;
-        let codes = payload.inventory.members.iter().map(|member| (member.server_uuid.clone(), 0)).collect();
+        let codes =
+            payload.inventory.replicas.iter().map(|replica| (replica.server_uuid.clone(), 0)).collect();
         if let Some(publish) = payload.dispatches.first_mut() {
             publish.receipt = Some(Receipt::of(codes));
         }
@@ -264,12 +272,12 @@ impl Replacement<'_> {
     /// files, it loads them again beside the new ones (T-4).
     fn outlasts_a_restart(
         &self,
-        members: &MembersAnswer,
+        replicas: &ReplicasAnswer,
         question: &Question<'_>,
-        (member, its): Replica<'_>,
+        (replica, its): Answering<'_>,
     ) -> Result<(), Stop> {
         let (id, target, source, server) =
-            (question.partition, self.target(), self.source(), self.name_of(member));
+            (question.partition, self.target(), self.source(), self.name_of(replica));
         if question.has_old_parts(its) {
             let message = format!(
                 "partition {id} of {target} has its old rows again on {server}, as after a restart; the new rows are in {source}"
@@ -277,7 +285,7 @@ impl Replacement<'_> {
             let finding = Rule::T4.blocks(ErrorCode::PartialTerminal, message).remedied(REPLACE_AGAIN);
             return Err(Stop { class: Classification::PartialTerminal, finding });
         }
-        if its.has_replaced_parts_on_disk(id) && is_before(members, member, COVERS_REPLACED_PARTS) {
+        if its.has_replaced_parts_on_disk(id) && is_before(replicas, replica, COVERS_REPLACED_PARTS) {
             let message = format!(
                 "{server} has not deleted the old parts of partition {id} of {target} yet, and a restart would bring them back"
             );
@@ -318,8 +326,8 @@ impl Replacement<'_> {
         format!("{} ({}) on {}", self.target(), shown(&ids), self.first_of(question.replicas))
     }
 
-    fn first_of(&self, replicas: &[Replica<'_>]) -> String {
-        replicas.first().map(|(member, _)| self.name_of(member)).unwrap_or_default()
+    fn first_of(&self, replicas: &[Answering<'_>]) -> String {
+        replicas.first().map(|(replica, _)| self.name_of(replica)).unwrap_or_default()
     }
 
     /// What it means if no further partition can be replaced.

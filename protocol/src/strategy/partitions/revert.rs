@@ -1,8 +1,8 @@
 //! T-5, S-4: a set is reverted. The partitions that were replaced are replaced once more, by the same rules, from the twin.
 
 use super::{Groups, Replacement, Stop, Write, identity};
-use crate::observation::inventory::Member;
-use crate::observation::members::MembersAnswer;
+use crate::observation::inventory::Replica;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::record::{Mark, Partial, PartialStep, VerdictNote};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::code::ErrorCode;
@@ -20,16 +20,16 @@ impl<'a> Replacement<'a> {
     }
 
     /// A revert needs the recorded target, but not the candidate.
-    pub(super) fn has_target(&self, members: &MembersAnswer) -> bool {
+    pub(super) fn has_target(&self, replicas: &ReplicasAnswer) -> bool {
         let payload = &self.record.payload;
-        let mut all = payload.inventory.members.iter().zip(self.record.tables());
-        all.all(|(member, own)| identity(members, member, self.target()) == own.predecessor.as_ref())
+        let mut all = payload.inventory.replicas.iter().zip(self.record.tables());
+        all.all(|(replica, own)| identity(replicas, replica, self.target()) == own.predecessor.as_ref())
     }
 
     /// Stores the direction. None while a REPLACE from the candidate may still run.
     pub(super) fn turn_back(
         &self,
-        members: &MembersAnswer,
+        servers: &ReplicasAnswer,
         groups: &Groups<'_>,
     ) -> Option<Result<Write, Stop>> {
         let verdict = self.revert.filter(|_| !self.partial.reverts)?;
@@ -43,7 +43,7 @@ impl<'a> Replacement<'a> {
             Partial { reverts: true, stage: PartialStep::Idle, repeats: 0, ..self.partial.clone() };
         for (group, (_, replicas)) in partial.groups.iter_mut().zip(groups) {
             if group.marks.iter().any(|mark| mark.replaced)
-                && let Err(stop) = self.has_twin(members, replicas.iter().map(|(member, _)| *member))
+                && let Err(stop) = self.has_twin(servers, replicas.iter().map(|(replica, _)| *replica))
             {
                 return Some(Err(stop));
             }
@@ -63,20 +63,20 @@ impl<'a> Replacement<'a> {
     /// A table that only has the twin's name could have any rows, or none.
     pub(super) fn has_twin<'m>(
         &self,
-        members: &MembersAnswer,
-        mut group: impl Iterator<Item = &'m Member>,
+        replicas: &ReplicasAnswer,
+        mut group: impl Iterator<Item = &'m Replica>,
     ) -> Result<(), Stop> {
         let inventory = &self.record.payload.inventory;
-        let is_there = |member: &Member| {
+        let is_there = |replica: &Replica| {
             let twin = self.partial.verified_twin()?;
-            let at = inventory.members.iter().position(|its| its == member)?;
-            Some(identity(members, member, &twin.name)? == twin.identities.get(at)?.as_ref()?)
+            let at = inventory.replicas.iter().position(|its| its == replica)?;
+            Some(identity(replicas, replica, &twin.name)? == twin.identities.get(at)?.as_ref()?)
         };
-        let Some(member) = group.find(|member| is_there(member) != Some(true)) else { return Ok(()) };
+        let Some(replica) = group.find(|replica| is_there(replica) != Some(true)) else { return Ok(()) };
         let message = format!(
             "MemberUnknown: the table with the old partitions of {} is missing or changed on {}, so they cannot be restored",
             self.target(),
-            self.name_of(member)
+            self.name_of(replica)
         );
         let finding = Rule::T5.blocks(ErrorCode::OutcomeUnknown, message);
         Err(Stop { class: Classification::OutcomeUnknown(Cause::MemberUnknown), finding })

@@ -6,9 +6,9 @@
 use super::replace::mark;
 use super::{Groups, Replacement, Stop, Write, identity};
 use crate::authority::local::LocalOutcome;
-use crate::observation::inventory::Member;
-use crate::observation::members::MembersAnswer;
+use crate::observation::inventory::Replica;
 use crate::observation::partitions::unsettled;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::record::{Partial, PartialStep, Twin};
 use crate::sql::local::Local;
 use crate::strategy::exchange::classify::Classification;
@@ -41,7 +41,7 @@ impl Replacement<'_> {
     }
 
     /// Creates the twin where it is missing, and fills it once every replica has it.
-    pub(super) fn create_twin(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
+    pub(super) fn create_twin(&self, servers: &ReplicasAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
         let twin = match &self.partial.twin {
             Some(twin) => twin.clone(),
             None => Twin {
@@ -50,15 +50,17 @@ impl Replacement<'_> {
                 identities: Vec::new(),
             },
         };
-        let lacking = self.lacking(members, &twin.name);
+        let lacking = self.lacking(servers, &twin.name);
         let partial = match (lacking.first(), &self.partial.twin) {
-            (None, _) => return self.fill_twin(members, groups),
-            (Some(member), Some(_)) => self
-                .repeating(UNCHANGED, &format!("{} is not created on {}", twin.name, self.name_of(member)))?,
+            (None, _) => return self.fill_twin(servers, groups),
+            (Some(replica), Some(_)) => self.repeating(
+                UNCHANGED,
+                &format!("{} is not created on {}", twin.name, self.name_of(replica)),
+            )?,
             (Some(_), None) => self.partial.clone(),
         };
-        let create = |member: &Member| {
-            let own = groups.iter().flat_map(|(_, replicas)| replicas).find(|(its, _)| *its == member);
+        let create = |replica: &Replica| {
+            let own = groups.iter().flat_map(|(_, replicas)| replicas).find(|(its, _)| *its == replica);
             Local::CreateTwin {
                 table: self.table(&twin.name),
                 of: self.table(self.target()),
@@ -72,31 +74,35 @@ impl Replacement<'_> {
     }
 
     /// Every replica of the target has just caught up, so any of them has the old rows.
-    fn fill_twin(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
+    fn fill_twin(&self, servers: &ReplicasAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
         let mut partial = self.partial.clone();
         let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
         let mut statements = Vec::new();
         for (next, (_, replicas)) in partial.groups.iter_mut().zip(groups) {
-            for (member, its) in replicas {
+            for (replica, its) in replicas {
                 let names = &self.record.payload.names;
-                unsettled(names, self.target(), &its.target, &self.name_of(member)).map_or(Ok(()), Err)?;
+                unsettled(names, self.target(), &its.target, &self.name_of(replica)).map_or(Ok(()), Err)?;
             }
             next.marks = self.partial.partitions.iter().map(|id| mark(replicas, id)).collect();
             let (table, from) = (self.table(&twin.name), self.table(self.target()));
             let statement =
                 Local::ReplacePartitions { table, from, partitions: self.partial.partitions.clone() };
-            statements.extend(replicas.first().map(|(member, _)| (*member, statement)));
+            statements.extend(replicas.first().map(|(replica, _)| (*replica, statement)));
         }
-        if let Some(spreader) = statements.iter().position(|(member, _)| self.spreads(members, member)) {
+        if let Some(spreader) = statements.iter().position(|(replica, _)| self.spreads(servers, replica)) {
             statements = vec![statements.swap_remove(spreader)];
         }
         Ok(self.write(Partial { stage: PartialStep::FillingTwin, ..partial }, statements))
     }
 
-    pub(super) fn rename_twin(&self, members: &MembersAnswer, next: Option<&String>) -> Result<Write, Stop> {
+    pub(super) fn rename_twin(
+        &self,
+        replicas: &ReplicasAnswer,
+        next: Option<&String>,
+    ) -> Result<Write, Stop> {
         let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
         let name = next.cloned().unwrap_or_else(|| self.fresh_twin());
-        let lacking = self.lacking(members, &name);
+        let lacking = self.lacking(replicas, &name);
         let partial = match (lacking.first(), next) {
             (None, _) => {
                 let twin = Some(Twin { name, ..twin.clone() });
@@ -105,9 +111,9 @@ impl Replacement<'_> {
                     Vec::new(),
                 ));
             }
-            (Some(member), Some(_)) => self.repeating(
+            (Some(replica), Some(_)) => self.repeating(
                 UNCHANGED,
-                &format!("{} is not renamed to {name} on {}", twin.name, self.name_of(member)),
+                &format!("{} is not renamed to {name} on {}", twin.name, self.name_of(replica)),
             )?,
             (Some(_), None) => self.partial.clone(),
         };
@@ -116,26 +122,26 @@ impl Replacement<'_> {
     }
 
     /// Every replica of the twin has the rows that the target had, unless merges have removed some from the target too.
-    pub(super) fn verify_twin(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
+    pub(super) fn verify_twin(&self, servers: &ReplicasAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
         let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
         for (group, replicas) in groups {
-            for (member, its) in replicas {
+            for (replica, its) in replicas {
                 let short = self.partial.partitions.iter().zip(&group.marks).find(|(id, before)| {
                     let wanted = before.rows.min(its.target.rows(id));
                     its.twin.rows(id) < if its.target.merges_rows() { wanted.min(1) } else { wanted }
                 });
                 let lacks = match short {
                     Some((id, _)) => format!("lacks rows of partition {id}"),
-                    None if identity(members, member, &twin.name).is_none() => "is missing".to_owned(),
+                    None if identity(servers, replica, &twin.name).is_none() => "is missing".to_owned(),
                     None => continue,
                 };
-                let partial =
-                    self.repeating(UNCHANGED, &format!("{} {lacks} on {}", twin.name, self.name_of(member)))?;
+                let partial = self
+                    .repeating(UNCHANGED, &format!("{} {lacks} on {}", twin.name, self.name_of(replica)))?;
                 return Ok(self.write(Partial { stage: PartialStep::CreatingTwin, ..partial }, Vec::new()));
             }
         }
-        let all = self.record.payload.inventory.members.iter();
-        let identities = all.map(|member| identity(members, member, &twin.name).cloned()).collect();
+        let all = self.record.payload.inventory.replicas.iter();
+        let identities = all.map(|replica| identity(servers, replica, &twin.name).cloned()).collect();
         let twin = Some(Twin { identities, ..twin.clone() });
         Ok(self.write(
             Partial { stage: PartialStep::Idle, twin, repeats: 0, error: None, ..self.partial.clone() },

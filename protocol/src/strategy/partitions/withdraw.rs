@@ -1,8 +1,8 @@
 //! T-4: an operation that has changed nothing and cannot succeed drops its twin and ends, which frees the target.
 
 use super::{Groups, Replacement, Stop, Write, identity};
-use crate::observation::inventory::Member;
-use crate::observation::members::MembersAnswer;
+use crate::observation::inventory::Replica;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::record::{Partial, PartialStep, Record, Twin};
 use crate::sql::local::Local;
 use crate::strategy::exchange::classify::Classification;
@@ -53,11 +53,11 @@ impl Replacement<'_> {
         self.record.extension.set.is_none() && unchanged && (self.final_error().is_some() || source_is_lost)
     }
 
-    pub(super) fn withdraw(&self, members: &MembersAnswer, cause: Option<u32>) -> Result<Write, Stop> {
-        let all = self.record.payload.inventory.members.iter();
-        let holders = |twin: &Twin| all.filter(|it| identity(members, it, &twin.name).is_some()).collect();
-        let holders: Vec<&Member> = self.partial.twin.as_ref().map(holders).unwrap_or_default();
-        let Some((twin, member)) = self.partial.twin.as_ref().zip(holders.first()) else {
+    pub(super) fn withdraw(&self, replicas: &ReplicasAnswer, cause: Option<u32>) -> Result<Write, Stop> {
+        let all = self.record.payload.inventory.replicas.iter();
+        let holders = |twin: &Twin| all.filter(|it| identity(replicas, it, &twin.name).is_some()).collect();
+        let holders: Vec<&Replica> = self.partial.twin.as_ref().map(holders).unwrap_or_default();
+        let Some((twin, replica)) = self.partial.twin.as_ref().zip(holders.first()) else {
             let mut write = self.abandon();
             if let Some(partial) = &mut write.record.extension.partial {
                 (partial.stage, partial.twin, partial.error) = (PartialStep::Idle, None, cause);
@@ -66,7 +66,7 @@ impl Replacement<'_> {
         };
         let stage = PartialStep::Withdrawing(cause);
         let partial = if self.partial.stage == stage {
-            let what = format!("{} is not dropped on {}", twin.name, self.name_of(member));
+            let what = format!("{} is not dropped on {}", twin.name, self.name_of(replica));
             self.repeating(Classification::FailedUnchanged, &what)?
         } else {
             // Without identities, a verdict does not list the twin as retained.

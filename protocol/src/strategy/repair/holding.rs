@@ -1,23 +1,23 @@
-//! Finds where each member has its two tables. Nothing is repaired unless that is known of all members.
+//! Finds where each replica has its two tables. Nothing is repaired unless that is known of all replicas.
 
 use super::refuse;
 use crate::admission::new_table::Place;
 use crate::observation::generation::{NotAGeneration, TableFact};
-use crate::observation::inventory::Member;
-use crate::observation::members::MembersAnswer;
+use crate::observation::inventory::Replica;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::record::{Record, Repair};
 use crate::sql::local::GUARD_ENGINE;
 use crate::strategy::decision::Evidence;
-use crate::strategy::exchange::replica::{Found, MemberState};
+use crate::strategy::exchange::replica::{Found, ReplicaState};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::rule::Rule;
 
-/// One member's tables.
+/// One replica's tables.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Holding {
-    pub(crate) member: Member,
+    pub(crate) replica: Replica,
     /// Its target is the new table.
     pub(crate) serves_new: bool,
     /// The name of the table that is not its target; none after a first publication.
@@ -30,14 +30,14 @@ pub(crate) struct Holding {
 pub(crate) fn holdings(
     record: &Record,
     evidence: &Evidence,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
 ) -> Result<Vec<Holding>, Finding> {
     if let Some(drift) = &evidence.drift {
         return Err(refuse(Rule::J4, format!("{}; apply a Rebound verdict first", drift.0)));
     }
     let repair = record.extension.repair.as_deref();
-    let read = |member: &Member| holding(record, repair, member, evidence, answer);
-    let all: Vec<_> = record.payload.inventory.members.iter().map(read).collect();
+    let read = |replica: &Replica| holding(record, repair, replica, evidence, answer);
+    let all: Vec<_> = record.payload.inventory.replicas.iter().map(read).collect();
     let faults = all.iter().filter_map(|found| found.as_ref().err());
     match faults.rev().max_by_key(|finding| finding.severity) {
         Some(worst) => Err(worst.clone()),
@@ -48,17 +48,17 @@ pub(crate) fn holdings(
 fn holding(
     record: &Record,
     repair: Option<&Repair>,
-    member: &Member,
+    replica: &Replica,
     evidence: &Evidence,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
 ) -> Result<Holding, Finding> {
-    let on = record.payload.inventory.name_of(member);
-    let its = answer.members.iter().find(|its| its.server_uuid == member.server_uuid);
-    let (serves_new, tables) = match (evidence.states.get(&member.server_uuid), its) {
-        (Some(MemberState::Pending), Some(its)) => (false, &its.tables),
-        (Some(MemberState::Committed), Some(its)) => (true, &its.tables),
-        (Some(MemberState::Unknown(wrong)), _) => return Err(unexpected(&wrong.name, wrong.found, &on)),
-        (Some(MemberState::Cleaned | MemberState::Retired(_)), _) => {
+    let on = record.payload.inventory.name_of(replica);
+    let its = answer.replicas.iter().find(|its| its.server_uuid == replica.server_uuid);
+    let (serves_new, tables) = match (evidence.states.get(&replica.server_uuid), its) {
+        (Some(ReplicaState::Pending), Some(its)) => (false, &its.tables),
+        (Some(ReplicaState::Committed), Some(its)) => (true, &its.tables),
+        (Some(ReplicaState::Unknown(wrong)), _) => return Err(unexpected(&wrong.name, wrong.found, &on)),
+        (Some(ReplicaState::Cleaned | ReplicaState::Retired(_)), _) => {
             return Err(refuse(Rule::Q1, format!("{on} no longer has the old table; a repair needs both")));
         }
         _ => {
@@ -79,7 +79,7 @@ fn holding(
     let fresh = repair.into_iter().flat_map(Repair::fresh_names);
     let mut names = [record.payload.names.candidate.as_str()].into_iter().chain(fresh);
     let aside = names.find(|name| tables.get(*name).and_then(TableFact::identity).is_some());
-    Ok(Holding { member: member.clone(), serves_new, aside: aside.map(str::to_owned), guards })
+    Ok(Holding { replica: replica.clone(), serves_new, aside: aside.map(str::to_owned), guards })
 }
 
 fn unexpected(name: &str, found: Found, on: &str) -> Finding {
@@ -99,11 +99,11 @@ fn unexpected(name: &str, found: Found, on: &str) -> Finding {
     refuse(Rule::Q1, what)
 }
 
-/// Where the members of a repair have the new table.
+/// Where the replicas of a repair have the new table.
 pub(crate) fn places(names: &Names, held: &[Holding]) -> Vec<Place> {
     Place::all(held.iter().map(|holding| {
         let (target, aside) = (names.target.as_str(), holding.aside.as_deref().unwrap_or(&names.candidate));
         let (new, old) = if holding.serves_new { (target, aside) } else { (aside, target) };
-        (&holding.member.server_uuid, new, old)
+        (&holding.replica.server_uuid, new, old)
     }))
 }

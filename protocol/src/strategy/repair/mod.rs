@@ -1,7 +1,7 @@
 //! Repairs an interrupted swap, so that all replicas have the new table or all have the old one. Each statement goes to a single
 //! server. Section Q of the protocol.
 //!
-//! `holding.rs` reads where each member has its two tables, and `turn.rs` decides what follows from that. Neither looks at the
+//! `holding.rs` reads where each replica has its two tables, and `turn.rs` decides what follows from that. Neither looks at the
 //! DDL queue or at a statement's answer: any statement may still be on its way, until the name that it needs is gone.
 
 mod holding;
@@ -103,7 +103,7 @@ fn step_bytes_max(record: &Record) -> usize {
     let name = 4 * record.payload.names.target.len() + 32;
     160 + name
         + name.max(4 * record.payload.names.candidate.len())
-        + 24 * record.payload.inventory.members.len()
+        + 24 * record.payload.inventory.replicas.len()
 }
 
 pub(crate) fn refuse(rule: Rule, message: impl Into<String>) -> Finding {

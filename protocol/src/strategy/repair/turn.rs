@@ -1,7 +1,7 @@
-//! Q-2 to Q-4: the next statements of a repair, from where the members have their tables.
+//! Q-2 to Q-4: the next statements of a repair, from where the replicas have their tables.
 
 use super::{Holding, refuse};
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::record::repair::used_guard;
 use crate::record::{Direction, Record, Repair, RepairAction, RepairStep};
 use crate::sql::local::Local;
@@ -19,7 +19,7 @@ const RENAME_DOUBLINGS_MAX: u32 = 4;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Turn {
     Send(Batch),
-    /// Q-3: every member has the right target, and no statement that was ever permitted can change that.
+    /// Q-3: every replica has the right target, and no statement that was ever permitted can change that.
     Proved,
     /// Q-4: the replicas of a `Replicated` database differ. One of them is probably behind in the log.
     Mixed(Finding),
@@ -32,8 +32,8 @@ pub(crate) enum Turn {
 pub(crate) struct Batch {
     /// With every name that the statements use.
     pub(crate) repair: Repair,
-    /// Each member's in order.
-    pub(crate) statements: Vec<(Member, Local)>,
+    /// Each replica's in order.
+    pub(crate) statements: Vec<(Replica, Local)>,
     /// It makes the new table the target somewhere (Q-2).
     pub(crate) publishes: bool,
     /// How long the record must have stood still, because an earlier attempt did not work.
@@ -44,7 +44,7 @@ struct Scene<'a> {
     record: &'a Record,
     repair: &'a Repair,
     held: &'a [Holding],
-    /// P-6: a statement to one member reaches all.
+    /// P-6: a statement to one replica reaches all.
     replicated: bool,
     now_ms: u64,
 }
@@ -66,7 +66,7 @@ pub(crate) fn rehearse(
     record: &Record,
     mut repair: Repair,
     mut held: Vec<Holding>,
-) -> Result<(Vec<(Member, Local)>, Repair), Finding> {
+) -> Result<(Vec<(Replica, Local)>, Repair), Finding> {
     let mut all = Vec::new();
     for _ in 0..REPAIR_STEPS_MAX {
         let batch = match next(record, &repair, &held, 0) {
@@ -74,9 +74,9 @@ pub(crate) fn rehearse(
             Turn::Proved => break,
             Turn::Mixed(finding) | Turn::Stopped(finding) => return Err(finding),
         };
-        for (member, statement) in &batch.statements {
+        for (replica, statement) in &batch.statements {
             let reached =
-                held.iter_mut().filter(|it| record.extension.database.is_some() || it.member == *member);
+                held.iter_mut().filter(|it| record.extension.database.is_some() || it.replica == *replica);
             reached.for_each(|holding| pretend(holding, &record.payload.names.target, statement));
         }
         all.extend(batch.statements);
@@ -123,8 +123,8 @@ impl Scene<'_> {
         let message = format!(
             "{} and {} differ, and in a Replicated database no statement changes one replica alone; \
             wait until both have applied the database's log, or restart the one that is behind",
-            inventory.name_of(&first.member),
-            inventory.name_of(&other.member)
+            inventory.name_of(&first.replica),
+            inventory.name_of(&other.replica)
         );
         Some(refuse(Rule::Q4, message))
     }
@@ -139,7 +139,7 @@ impl Scene<'_> {
         Some(self.batch(repair, 0, |holding| self.bring(holding, &to).into_iter().collect()))
     }
 
-    /// Q-3: while a member has a name that some statement needs, that statement may still run, and the target proves nothing.
+    /// Q-3: while a replica has a name that some statement needs, that statement may still run, and the target proves nothing.
     fn gather(&self) -> Option<Batch> {
         let mut repair = self.repair.clone();
         let last = repair.steps.last_mut()?;
@@ -153,7 +153,7 @@ impl Scene<'_> {
         (!batch.statements.is_empty()).then_some(batch)
     }
 
-    /// The guard of the last step, if no statement has named it yet and exactly the members that need it have it.
+    /// The guard of the last step, if no statement has named it yet and exactly the replicas that need it have it.
     ///
     /// Each of them has then run the guard's only CREATE, so a guard that is gone later does not come back.
     fn ready_guard(&self) -> Option<&str> {
@@ -162,7 +162,7 @@ impl Scene<'_> {
         self.held.iter().all(fits).then_some(guard.as_str())
     }
 
-    /// Q-3: changes the target of the members that have the wrong one.
+    /// Q-3: changes the target of the replicas that have the wrong one.
     fn swap(&self) -> Turn {
         if let Some(guard) = self.ready_guard() {
             return Turn::Send(self.withdraw(guard));
@@ -226,7 +226,7 @@ impl Scene<'_> {
 
     fn given_up(&self) -> Finding {
         let wrong = self.held.iter().filter(|holding| self.is_wrong(holding));
-        let wrong: Vec<String> = wrong.map(|it| self.record.payload.inventory.name_of(&it.member)).collect();
+        let wrong: Vec<String> = wrong.map(|it| self.record.payload.inventory.name_of(&it.replica)).collect();
         let message = format!(
             "{REPAIR_ATTEMPTS_MAX} attempts did not change the target on {}; remove the cause, and run `repair` again",
             wrong.join(", ")
@@ -254,7 +254,7 @@ impl Scene<'_> {
             action,
             from: from.map(str::to_owned),
             to: to.clone(),
-            replicas: needing.map(|holding| (holding.member.shard, holding.member.replica)).collect(),
+            replicas: needing.map(|holding| (holding.replica.shard, holding.replica.number)).collect(),
             at_ms: self.now_ms,
             repeats: 0,
         });
@@ -265,7 +265,7 @@ impl Scene<'_> {
     fn batch(&self, repair: Repair, pause_ms: u64, of: impl Fn(&Holding) -> Vec<Local>) -> Batch {
         let addressed = self.held.iter().take(if self.replicated { 1 } else { self.held.len() });
         let statements = addressed
-            .flat_map(|it| of(it).into_iter().map(|statement| (it.member.clone(), statement)))
+            .flat_map(|it| of(it).into_iter().map(|statement| (it.replica.clone(), statement)))
             .collect();
         Batch { repair: Repair { proved_ms: None, ..repair }, statements, publishes: false, pause_ms }
     }

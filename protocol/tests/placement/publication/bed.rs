@@ -1,4 +1,4 @@
-//! Three members of which some hold the target, and the passes that work on it.
+//! Three replicas of which some hold the target, and the passes that work on it.
 
 use crate::support::build::{self, TARGET};
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
@@ -19,7 +19,7 @@ use publication_protocol::driver::upkeep::{self, Upkeep};
 use publication_protocol::driver::verdict::Waits;
 use publication_protocol::driver::verdict::{self, Outcome};
 use publication_protocol::driver::{End, Memory, ObjectState, Report, Tracker};
-use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::receipt::{Scene, of, verify};
 use publication_protocol::record::{Placement, Record, Retention, VersionedRow};
 use publication_protocol::types::identity::Names;
@@ -28,26 +28,26 @@ use publication_protocol::verdict::{Decision, Verdict};
 pub const SECOND: &str = "t__pub_2";
 pub const NEWER: u64 = 3;
 
-/// A catalog in which Keeper lists the members that have a table as its replicas.
+/// A catalog in which Keeper lists the replicas that have a table as its replicas.
 pub struct Counted(pub Worker);
 
 impl Counted {
     fn having(&self, name: &str) -> Vec<u32> {
         let inner = self.0.world.lock();
         inner
-            .members
+            .replicas
             .iter()
-            .filter(|member| member.tables.contains_key(name))
-            .map(|member| member.number)
+            .filter(|replica| replica.tables.contains_key(name))
+            .map(|replica| replica.number)
             .collect()
     }
 }
 
 impl FakeCatalog for Counted {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        let mut answer = self.0.members(ask).await;
+    async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
+        let mut answer = self.0.replicas(ask).await;
         let replicas = ask.health_of.as_ref().map_or(0, |name| self.having(name).len() as u64);
-        for health in answer.members.iter_mut().filter_map(|member| member.health.as_mut()) {
+        for health in answer.replicas.iter_mut().filter_map(|replica| replica.health.as_mut()) {
             (health.total_replicas, health.active_replicas) = (replicas, replicas);
         }
         answer
@@ -55,7 +55,7 @@ impl FakeCatalog for Counted {
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         let mut answer = self.0.preflight(ask).await;
-        for facts in &mut answer.members {
+        for facts in &mut answer.replicas {
             let own = facts.replicas[0].clone();
             facts.replicas.clear();
             for name in [&ask.target, &ask.candidate] {
@@ -76,13 +76,13 @@ impl FakeCatalog for Counted {
 catalog_port!(Counted);
 
 pub fn stored(world: &World) -> Record {
-    Record::decode(&world.lock().slot.last().expect("a record").row).expect("decodable")
+    Record::decode(&world.lock().stored.last().expect("a record").row).expect("decodable")
 }
 
 pub fn put(world: &World, name: &str, generation: u64, on: &[u32]) {
-    for member in &mut world.lock().members {
-        member.tables.remove(name);
-        member.tables.extend(on.contains(&member.number).then(|| (name.to_owned(), generation)));
+    for replica in &mut world.lock().replicas {
+        replica.tables.remove(name);
+        replica.tables.extend(on.contains(&replica.number).then(|| (name.to_owned(), generation)));
     }
 }
 
@@ -90,15 +90,15 @@ pub fn put(world: &World, name: &str, generation: u64, on: &[u32]) {
 pub fn place(world: &World, holders: &[u32], surplus: &[u32]) {
     let live = world.at(TARGET).into_iter().flatten().next().expect("a target");
     put(world, TARGET, live, &[holders, surplus].concat());
-    let members = |numbers: &[u32]| numbers.iter().copied().map(build::member).collect();
+    let replicas = |numbers: &[u32]| numbers.iter().copied().map(build::replica).collect();
     let mut record = stored(world);
-    record.extension.placement = Some(Box::new(Placement::new(members(holders), members(surplus), true)));
+    record.extension.placement = Some(Box::new(Placement::new(replicas(holders), replicas(surplus), true)));
     let mut inner = world.lock();
-    let version = inner.slot.len() as u64;
-    inner.slot.push(VersionedRow { row: record.encode(), version });
+    let version = inner.stored.len() as u64;
+    inner.stored.push(VersionedRow { row: record.encode(), version });
 }
 
-/// Three members. `NEW` was published everywhere and is now on the holders, which have the next candidate.
+/// Three replicas. `NEW` was published everywhere and is now on the holders, which have the next candidate.
 pub fn placed(holders: &[u32], retention: &Retention) -> World {
     let world = World::new(3, true);
     world.lock().watch = Some(Box::new(Unjudged));
@@ -149,15 +149,15 @@ pub fn publish(world: &World) -> Report {
 }
 
 pub fn tables(world: &World) -> Vec<Vec<u64>> {
-    world.lock().members.iter().map(|member| member.tables.values().copied().collect()).collect()
+    world.lock().replicas.iter().map(|replica| replica.tables.values().copied().collect()).collect()
 }
 
-/// The EXCHANGE is queued, and only these members have run it.
-pub fn exchanged_on(world: &World, members: &[u32]) -> Report {
+/// The EXCHANGE is queued, and only these replicas have run it.
+pub fn exchanged_on(world: &World, replicas: &[u32]) -> Report {
     world.lock().execution = Execution::Manual;
     publish(world);
     let last = world.lock().queue.len() - 1;
-    members.iter().for_each(|member| world.lock().execute(last, *member));
+    replicas.iter().for_each(|replica| world.lock().execute(last, *replica));
     publish(world)
 }
 
@@ -174,7 +174,7 @@ pub fn decide(world: &World, decision: Decision, quoted: Option<&Report>) -> Out
     let looked = block_on(verdict::inspect(&name, build::DEADLINES, &mut memory, &ports));
     let afresh = looked.expect("everybody answers").expect("a record");
     let evidence = quoted.map_or_else(|| afresh.digest(), |report| report.evidence.expect("evidence"));
-    let verdict = Verdict { uid: "v".into(), operation: afresh.slot.record.operation, decision, evidence };
+    let verdict = Verdict { uid: "v".into(), operation: afresh.stored.record.operation, decision, evidence };
     block_on(verdict::pass(&name, &verdict, build::DEADLINES, &mut memory, &Waits::default(), &ports))
 }
 
@@ -182,8 +182,8 @@ pub fn keep_up(world: &World) -> Report {
     let worker = Worker::new(world);
     let ports =
         Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
-    let (slot, owner, upkeep) = (slot_name(), build::owner(), Upkeep::new(Vec::new()));
-    let request = upkeep::Request { slot, owner, deadlines: build::DEADLINES, retry: false, upkeep };
+    let (stored, owner, upkeep) = (slot_name(), build::owner(), Upkeep::new(Vec::new()));
+    let request = upkeep::Request { stored, owner, deadlines: build::DEADLINES, retry: false, upkeep };
     let mut remembered = upkeep::Remembered::default();
     until_end(world, || block_on(upkeep::pass(request.clone(), &mut remembered, &ports, || false)).report)
 }

@@ -1,4 +1,4 @@
-//! V-4: publications, verdicts, expiry and drift of a table that only some members hold, over the real drivers.
+//! V-4: publications, verdicts, expiry and drift of a table that only some replicas hold, over the real drivers.
 
 mod bed;
 
@@ -6,11 +6,11 @@ use crate::support::build::{self, ALIEN, NEW, OLD, TARGET};
 use crate::support::facts::says;
 use crate::support::ports::Worker;
 use crate::support::run::until_end;
-use crate::support::world::{Execution, Fault, MemberSim};
+use crate::support::world::{Execution, Fault, ReplicaSim};
 use bed::*;
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::driver::drift::{Difference, Published};
 use publication_protocol::driver::ports::{Catalog, ControlTable};
 use publication_protocol::driver::verdict::Outcome;
@@ -27,7 +27,7 @@ use publication_protocol::verdict::Decision;
 const DAY_MS: u64 = 86_400_000;
 const THIRD: &str = "h3:9000 (replica 3)";
 
-/// Of a table with a holder, a surplus copy and another member.
+/// Of a table with a holder, a surplus copy and another replica.
 pub fn receipt() -> Document {
     let world = placed(&[1, 3], &Retention::default());
     place(&world, &[1], &[3]);
@@ -45,7 +45,7 @@ fn a_placed_table_is_replaced_on_its_holders_whichever_answer_is_lost() {
         let before = world.lock().calls;
         assert_eq!((publish(&world).end, tables(&world)), (End::Succeeded, wanted.clone()));
         let record = stored(&world);
-        assert_eq!(record.payload.inventory.members.len(), holders.len());
+        assert_eq!(record.payload.inventory.replicas.len(), holders.len());
         assert_eq!(record.cluster(), build::inventory(3));
 
         let calls = world.lock().calls;
@@ -99,7 +99,7 @@ fn nothing_is_dispatched_until_the_candidate_is_on_exactly_the_holders() {
 
     let (intent, catalog) = (intent(SECOND), Counted(Worker::new(&world)));
     let read = block_on(catalog.0.read_all(&intent.key().to_string()));
-    let answer = block_on(catalog.members(&admission_ask(&intent.names)));
+    let answer = block_on(catalog.replicas(&admission_ask(&intent.names)));
     let planned = review(&intent, &read, None, &answer, None);
     assert_eq!(planned.findings.iter().map(|finding| finding.severity).collect::<Vec<_>>(), [Severity::Warn]);
     says(&planned.findings[0], &["reclaims its copy on", THIRD]);
@@ -109,7 +109,7 @@ fn nothing_is_dispatched_until_the_candidate_is_on_exactly_the_holders() {
 #[test]
 fn a_writer_on_another_member_holds_the_publication_back() {
     let world = placed(&[1, 2], &Retention::default());
-    world.lock().members[2].writing.insert(SECOND.into(), 0);
+    world.lock().replicas[2].writing.insert(SECOND.into(), 0);
     says(&publish(&world).findings[0], &["still being written", THIRD]);
 }
 
@@ -139,15 +139,15 @@ fn cleanup_waits_for_the_other_members_and_spares_what_they_have() {
     );
     says(&report.findings[0], &[THIRD, "must finish the statement too"]);
 
-    // A CREATE was waiting in that member's queue.
-    world.lock().members[2].tables.insert(SECOND.into(), ALIEN);
+    // A CREATE was waiting in that replica's queue.
+    world.lock().replicas[2].tables.insert(SECOND.into(), ALIEN);
     world.lock().execution = Execution::AtOnce;
     world.lock().execute_all();
     let report = publish(&world);
     assert_eq!((report.end, world.entries("retire")), (End::Stalled, retires));
     says(&report.findings[0], &[THIRD, SECOND]);
 
-    world.lock().members[2].tables.clear();
+    world.lock().replicas[2].tables.clear();
     assert_eq!(
         (publish(&world).end, tables(&world)),
         (End::Succeeded, vec![vec![NEWER], vec![NEWER], vec![]])
@@ -158,7 +158,7 @@ fn cleanup_waits_for_the_other_members_and_spares_what_they_have() {
 #[test]
 fn a_partial_swap_is_repaired_on_the_holders() {
     let world = placed(&[1, 3], &Retention::default());
-    world.lock().members[2].refuses.insert("publish", 241);
+    world.lock().replicas[2].refuses.insert("publish", 241);
     assert_eq!(publish(&world).findings[0].code, ErrorCode::PartialTerminal);
     let (mut terms, mut tracker) = (Terms::default(), Tracker::default());
     terms.automatic_repair = true;
@@ -170,7 +170,7 @@ fn a_partial_swap_is_repaired_on_the_holders() {
 #[test]
 fn a_verdict_judges_the_holders() {
     let world = placed(&[1, 2], &Retention::default());
-    world.lock().members[..2].iter_mut().for_each(|member| _ = member.refuses.insert("publish", 241));
+    world.lock().replicas[..2].iter_mut().for_each(|replica| _ = replica.refuses.insert("publish", 241));
     let report = publish(&world);
     assert_eq!(report.findings[0].code, ErrorCode::FailedUnchanged);
     assert!(matches!(decide(&world, Decision::NotApplied, Some(&report)), Outcome::Applied(_)));
@@ -182,7 +182,7 @@ fn a_verdict_judges_the_holders() {
 fn a_member_that_joins_in_the_middle_is_no_holder() {
     let world = placed(&[1, 2], &Retention::default());
     exchanged_on(&world, &[1]);
-    world.lock().members.push(MemberSim::new(4, Default::default()));
+    world.lock().replicas.push(ReplicaSim::new(4, Default::default()));
     world.lock().execution = Execution::AtOnce;
     world.lock().execute_all();
     assert_eq!(publish(&world).end, End::Stalled);
@@ -190,7 +190,7 @@ fn a_member_that_joins_in_the_middle_is_no_holder() {
     let cluster = build::inventory(4);
     assert!(matches!(decide(&world, Decision::Rebound(cluster.digest()), None), Outcome::Applied(_)));
     assert_eq!(
-        FacadeBinding::of(&cluster).matches(&world.lock().binding.last().expect("a binding").row),
+        ControlTableBinding::of(&cluster).matches(&world.lock().binding.last().expect("a binding").row),
         Ok(())
     );
     assert_eq!(publish(&world).end, End::Succeeded);

@@ -73,8 +73,8 @@ async fn confirmed_plan<'a>(
         settings::check(args, survey, &servers).await?;
     }
     let mut setup = setup::gather(args, given, survey).await?;
-    for member in setup.members.iter().filter(|it| it.server.is_ok() && it.address != given.endpoint) {
-        servers.push(Server::new(&given.login, &member.address)?);
+    for replica in setup.replicas.iter().filter(|it| it.server.is_ok() && it.address != given.endpoint) {
+        servers.push(Server::new(&given.login, &replica.address)?);
     }
     settings::check(args, survey, &servers).await?;
     let blocks = setup.notes.iter().filter(|(level, _)| *level == Level::Block);
@@ -102,7 +102,7 @@ async fn examine(setup: &Setup<'_>, home: &Home) -> Result<u8, Failure> {
     put(&format!("Waiting for the operator to check {cluster}.\n"))?;
     let is_ready = registration::becomes_ready(home, &setup.args.name).await?;
     let mut code = 0;
-    if setup.members.iter().all(|member| member.server.is_ok()) {
+    if setup.replicas.iter().all(|replica| replica.server.is_ok()) {
         put("\nThe setup is applied. The rest is the report of doctor, which only reads.\n\n")?;
         let at = At { cluster: cluster.clone(), namespace: None, access: setup.args.access.clone() };
         code = doctor::examine(&at, false, Format::Table).await?;

@@ -61,7 +61,7 @@ impl<'a> Plan<'a> {
         let Self { setup, home, .. } = self;
         let mut lines =
             vec![format!("The ClickHouse cluster {}: {}.", setup.cluster.name, size(&setup.cluster))];
-        lines.extend(setup.members.iter().map(|member| format!("  {}", member.address)));
+        lines.extend(setup.replicas.iter().map(|replica| format!("  {}", replica.address)));
         lines.push("In ClickHouse, where an existing user keeps its password:".to_owned());
         lines.extend(render::statements(setup, &[]).iter().map(|statement| format!("  {statement}")));
         lines.push("In Kubernetes:".to_owned());
@@ -77,7 +77,7 @@ impl<'a> Plan<'a> {
             if setup.args.rebuilds { "replace and rebuild" } else { "replace" },
             Vec::from_iter(databases).join(", ")
         ));
-        if self.cluster.is_new() && setup.members.iter().any(|member| is_loopback(&member.address.host)) {
+        if self.cluster.is_new() && setup.replicas.iter().any(|replica| is_loopback(&replica.address.host)) {
             lines.push("warning: a pod cannot reach ClickHouse on this machine's loopback. Use the server's DNS name in --url or in remote_servers.".to_owned());
         }
         screen(&(lines.join("\n") + "\n")) + &render::notes("", setup)

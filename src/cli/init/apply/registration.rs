@@ -74,8 +74,8 @@ fn differs(cluster: &Object, field: &str, options: &str) -> Stop {
 
 /// It is also true while the operator has reached no server.
 async fn has_one_of(cluster: &Object, servers: &[Server]) -> Result<bool, Stop> {
-    let members = cluster.fields()["status"]["members"].as_array().into_iter().flatten();
-    let known: Vec<&str> = members.filter_map(|member| member["serverUuid"].as_str()).collect();
+    let replicas = cluster.fields()["status"]["members"].as_array().into_iter().flatten();
+    let known: Vec<&str> = replicas.filter_map(|replica| replica["serverUuid"].as_str()).collect();
     for server in servers {
         if known.contains(&server.run("SELECT serverUUID()").await?.as_str()) {
             return Ok(true);

@@ -41,7 +41,7 @@ const EMBEDDED_KEEPER: &str = "\
     <node><host>localhost</host><port>9181</port></node>
 </zookeeper>";
 
-/// Whether the server has no Keeper or no cluster, so that its members cannot be examined.
+/// Whether the server has no Keeper or no cluster, so that its replicas cannot be examined.
 pub(super) fn lacks_a_cluster(survey: &Survey) -> bool {
     !survey.has_keeper || survey.clusters.is_empty()
 }

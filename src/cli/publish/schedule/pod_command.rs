@@ -5,7 +5,6 @@ use crate::cli::publish::{Args, read};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, FromArgMatches, ValueHint};
 use std::collections::BTreeMap;
-use std::panic::AssertUnwindSafe;
 use std::path::Path;
 
 /// The variable that has the name of the pod's Job.
@@ -35,17 +34,17 @@ const COPIED_FILES: [&str; 2] = ["ca-file", "checks-file"];
 const TEXT_BYTES_MAX: usize = 100_000;
 
 /// The options as they were typed, so that a new option of `publish` reaches the pods without a change here. It must be the
-/// first field of [`Args`], because clap removes each value that it has read. The wrapper keeps the released `Cli` unwind safe.
+/// first field of [`Args`], because clap removes each value that it has read.
 #[derive(Debug)]
-pub(in crate::cli::publish) struct CommandLine(AssertUnwindSafe<ArgMatches>);
+pub(in crate::cli::publish) struct CommandLine(ArgMatches);
 
 impl FromArgMatches for CommandLine {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        Ok(Self(AssertUnwindSafe(matches.clone())))
+        Ok(Self(matches.clone()))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        self.0 = AssertUnwindSafe(matches.clone());
+        self.0 = matches.clone();
         Ok(())
     }
 }

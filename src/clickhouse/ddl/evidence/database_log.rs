@@ -16,7 +16,7 @@ use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeSet;
 
-/// Asks every member what it has under the name, and then one of them for the nodes in Keeper.
+/// Asks every replica what it has under the name, and then one of them for the nodes in Keeper.
 pub(in crate::clickhouse) async fn read(connection: &Connection, ask: &DatabaseAsk) -> DatabaseAnswer {
     let endpoints = connection.endpoints();
     let found = join_all(endpoints.iter().map(|endpoint| local(connection, endpoint, &ask.database))).await;
@@ -25,7 +25,7 @@ pub(in crate::clickhouse) async fn read(connection: &Connection, ask: &DatabaseA
         match found {
             Ok((server, local)) => {
                 readers.push((endpoint, server.clone()));
-                answer.members.push((server, local));
+                answer.replicas.push((server, local));
             }
             Err(failure) => {
                 answer.log = Err(failure);
@@ -35,7 +35,7 @@ pub(in crate::clickhouse) async fn read(connection: &Connection, ask: &DatabaseA
     }
     readers.retain(|(_, server)| ask.server.as_ref().is_none_or(|wanted| wanted == server));
     for (endpoint, server) in &readers {
-        answer.log = match ask.path(&answer.members) {
+        answer.log = match ask.path(&answer.replicas) {
             Some(path) => log(connection, From::Server(endpoint, server), path, &ask.entries).await,
             None => Ok(DatabaseLog::default()),
         };
@@ -120,7 +120,7 @@ fn entry(path: &str, row: LogEntryRow, nodes: &[KeeperNodeRow]) -> LogEntry {
     }
 }
 
-/// The `Replicated` databases of every member that answers.
+/// The `Replicated` databases of every replica that answers.
 pub(in crate::clickhouse) async fn names(connection: &Connection) -> BTreeSet<String> {
     let query = sql::names().here();
     let each = connection.endpoints().iter().map(|endpoint| connection.read_any::<NameRow>(endpoint, &query));

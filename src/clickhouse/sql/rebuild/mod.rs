@@ -291,7 +291,6 @@ pub(in crate::clickhouse) fn uncommitted(keeper_path: &str) -> Inner {
     ))
 }
 
-/// `value` is SQL.
 pub(in crate::clickhouse) fn set(name: &TableName, mark: Mark, value: &str) -> Sql {
     Sql(format!("ALTER TABLE {} MODIFY SETTING {} = {value}", table(name), mark.setting()))
 }

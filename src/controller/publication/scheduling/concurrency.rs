@@ -7,7 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// One pass is a handful of small queries to each member.
+/// One pass is a handful of small queries to each replica.
 const OF_ONE_CLUSTER: usize = 8;
 
 type Cluster = ObjectRef<PublicationCluster>;

@@ -73,7 +73,6 @@ struct Line<'a> {
     is_new: &'a dyn Fn(u64) -> bool,
     /// When the concurrency limit last put off the object's reconcile, or 0.
     put_off_ms: &'a dyn Fn(&ClusterPublication) -> u64,
-    /// See [`returns`].
     returns: bool,
 }
 
@@ -175,7 +174,7 @@ mod tests {
         assert_eq!(before(2, &all), None);
     }
 
-    /// Who was blocked because a member was away is first when it is back, but not for ever.
+    /// Who was blocked because a replica was away is first when it is back, but not for ever.
     // proves: C-8
     #[test]
     fn an_outage_costs_nobody_a_place() {

@@ -40,9 +40,9 @@ impl SetInput {
         let mut tables: Vec<Input> = object.tables().into_iter().map(input).collect();
         let mut whole = input(object.as_whole());
         // S-4: one witness stands for every table. Neither lost access nor a deleted cluster stops the set half way.
-        let started = tables.iter().any(|table| table.state.holds_slot);
+        let started = tables.iter().any(|table| table.state.holds_record);
         for table in tables.iter_mut().chain([&mut whole]) {
-            (table.state.holds_slot, table.prepared) = (started, started);
+            (table.state.holds_record, table.prepared) = (started, started);
         }
         Self { whole, tables, version: Version::of(object.as_ref(), written), object }
     }

@@ -1,7 +1,7 @@
 //! Connects to ClickHouse and runs the protocol's coordinator over it. Nothing is decided here.
 
 use super::{SetInput, status};
-use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog};
+use crate::clickhouse::{Authority, DistributedDdl, ReplicaCatalog};
 use crate::cluster_access::credentials::connect;
 use crate::controller::aftermath::withhold_success;
 use crate::controller::publication::Context;
@@ -71,7 +71,7 @@ async fn attempt(
     let control = Metered::new(Authority::new(Arc::clone(&connection)), metrics);
     let ports = Ports {
         control: &control,
-        catalog: &MemberCatalog::new(Arc::clone(&connection)),
+        catalog: &ReplicaCatalog::new(Arc::clone(&connection)),
         ddl: &Metered::new(ddl.clone(), metrics),
         owners: &SetOwners { set, ctx, first },
         environment: &System,

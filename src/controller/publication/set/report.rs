@@ -52,7 +52,7 @@ pub(super) async fn write(
             gate::announce(table, ctx, &row.status, concluded);
         }
     }
-    if written.is_ok() && !new.tables.iter().any(|row| row.status.holds_slot()) {
+    if written.is_ok() && !new.tables.iter().any(|row| row.status.holds_record()) {
         ctx.shared.claims.give_back(&set.whole.uid);
     }
     let again = matches!(&written, Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409));

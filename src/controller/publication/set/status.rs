@@ -42,16 +42,16 @@ pub(crate) fn project(
         row.status = status::project(&row.status, facts, now);
     }
     // The set has no record of its own to show.
-    let report = Report { slot: None, ..whole.report.clone() };
+    let report = Report { stored: None, ..whole.report.clone() };
     let summary =
         status::project(&old.summary(), &Facts { report: &report, audit: None, ..whole.clone() }, now);
     let mut new = assembled(summary, rows, &old);
-    let started = new.tables.iter().any(|row| row.status.holds_slot());
+    let started = new.tables.iter().any(|row| row.status.holds_record());
     if started && !whole.release_pending {
         let quiet = report.findings.is_empty() && report.held.is_none();
         sum_up(&mut new, &old, quiet, now);
     }
-    let mut own = tables.iter().filter(|facts| facts.report.slot.is_some());
+    let mut own = tables.iter().filter(|facts| facts.report.stored.is_some());
     let accepted = own.find_map(|facts| facts.extension.set.as_ref()?.commit.as_ref()?.approval.as_ref());
     // A pass that read no table leaves the digest as it was.
     let unread = tables.iter().all(|facts| facts.audit.is_none());

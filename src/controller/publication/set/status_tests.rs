@@ -2,18 +2,18 @@ use super::*;
 use crate::api::set_tables::tests::set;
 use crate::build::record_in;
 use publication_protocol::driver::End;
-use publication_protocol::record::Slot;
-use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::record::StoredRecord;
+use publication_protocol::strategy::exchange::replica::ReplicaState;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::phase::Phase;
 use serde_json::{Value, json};
 
-fn holding(phase: Phase, end: End, state: &MemberState) -> Report {
+fn holding(phase: Phase, end: End, state: &ReplicaState) -> Report {
     let record = record_in(phase, 2);
     let states =
-        record.payload.inventory.members.iter().map(|m| (m.server_uuid.clone(), state.clone())).collect();
-    Report { slot: Some(Slot { record, version: 7 }), states, ..Report::of_nothing(end, vec![]) }
+        record.payload.inventory.replicas.iter().map(|m| (m.server_uuid.clone(), state.clone())).collect();
+    Report { stored: Some(StoredRecord { record, version: 7 }), states, ..Report::of_nothing(end, vec![]) }
 }
 
 fn after(object: &PublicationSet, whole: &Report, tables: [&Report; 2]) -> PublicationSetStatus {
@@ -31,9 +31,9 @@ fn said(status: &PublicationSetStatus, kind: ConditionType) -> String {
 fn a_set_is_as_far_as_its_slowest_table() {
     let mut object = set(&json!({}), &Value::Null);
     let waiting = Report::of_nothing(End::Waiting, vec![]);
-    let done = holding(Phase::Completed, End::Succeeded, &MemberState::Committed);
+    let done = holding(Phase::Completed, End::Succeeded, &ReplicaState::Committed);
     let half =
-        after(&object, &waiting, [&done, &holding(Phase::InProgress, End::Waiting, &MemberState::Pending)]);
+        after(&object, &waiting, [&done, &holding(Phase::InProgress, End::Waiting, &ReplicaState::Pending)]);
     assert_eq!((half.outcome, half.tables_committed.as_deref()), (None, Some("1/2")));
     assert!(said(&half, ConditionType::Dispatched).starts_with("True"));
     assert!(said(&half, ConditionType::ReplicasCommitted).starts_with("False Unknown shop.items: "));

@@ -21,7 +21,8 @@ const VOIDING: [ErrorCode; 5] = [
 
 /// From this pass's audit, else from the record. A pass that saw neither leaves the fields as they were.
 pub(super) fn project(new: &mut ClusterPublicationStatus, facts: &Facts<'_>, room: Room) {
-    let holds_record = facts.report.slot.as_ref().is_some_and(|slot| slot.record.phase != Phase::Released);
+    let holds_record =
+        facts.report.stored.as_ref().is_some_and(|stored| stored.record.phase != Phase::Released);
     if let Some(found) = facts.audit {
         show(new, &found.checked, &found.not_run, room);
         new.references = audit::references(&found.references, room);

@@ -1,4 +1,4 @@
-//! Status of what lies in the record and on the members: generations, statements, replicas.
+//! Status of what lies in the record and on the replicas: generations, statements, replicas.
 
 use super::stuck;
 use super::time;
@@ -11,22 +11,22 @@ use crate::kubernetes::conditions::cut;
 use publication_protocol::driver::Report;
 use publication_protocol::driver::recreated::Listed;
 use publication_protocol::observation::generation::GenerationIdentity;
-use publication_protocol::observation::inventory::Member;
+use publication_protocol::observation::inventory::Replica;
 use publication_protocol::observation::queue::{HostResult, QueueView};
-use publication_protocol::record::{Direction, Dispatch, Record, Slot};
+use publication_protocol::record::{Direction, Dispatch, Record, StoredRecord};
 use publication_protocol::strategy::exchange::classify::QueueSummary;
-use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::strategy::exchange::replica::ReplicaState;
 use publication_protocol::types::identity::{Action, ServerUuid};
 use publication_protocol::types::phase::Phase;
 use std::collections::BTreeMap;
 
-/// What the slot says.
-pub(crate) fn of_slot(new: &mut ClusterPublicationStatus, slot: &Slot, report: &Report) {
-    let record = &slot.record;
+/// What the record says.
+pub(crate) fn of_stored(new: &mut ClusterPublicationStatus, stored: &StoredRecord, report: &Report) {
+    let record = &stored.record;
     let payload = &record.payload;
     new.phase = Some(phase_name(record.phase));
     new.classification = report.class.map(|c| c.as_str().to_owned());
-    new.authority_version = i64::try_from(slot.version).ok();
+    new.authority_version = i64::try_from(stored.version).ok();
     new.dispatch_epoch = i64::try_from(record.epoch).ok();
     new.inventory_digest = Some(record.cluster().digest().to_string());
     new.predecessor = payload.predecessor.as_ref().map(generation);
@@ -60,19 +60,19 @@ pub(crate) fn of_history(new: &mut ClusterPublicationStatus, listed: &Listed) {
     new.retained = crate::cluster_access::retention::retained(&listed.record);
 }
 
-/// What a look found. Without one, what COMPLETED proves of every member (G-5): the pass that wrote it may have ended before
+/// What a look found. Without one, what COMPLETED proves of every replica (G-5): the pass that wrote it may have ended before
 /// it could tell. A verdict may have ended it otherwise (J-2).
-fn states(record: &Record, report: &Report) -> BTreeMap<ServerUuid, MemberState> {
+fn states(record: &Record, report: &Report) -> BTreeMap<ServerUuid, ReplicaState> {
     let payload = &record.payload;
     let by_verdict = payload.verdicts.iter().any(|verdict| Direction::parse(&verdict.decision).is_none());
     if !report.states.is_empty() || record.phase != Phase::Completed || by_verdict {
         return report.states.clone();
     }
     let proved = match record.kept_as() {
-        Some(name) => MemberState::Retired(name.to_owned()),
-        None => MemberState::proved(payload.predecessor.is_some()),
+        Some(name) => ReplicaState::Retired(name.to_owned()),
+        None => ReplicaState::proved(payload.predecessor.is_some()),
     };
-    payload.inventory.members.iter().map(|m| (m.server_uuid.clone(), proved.clone())).collect()
+    payload.inventory.replicas.iter().map(|m| (m.server_uuid.clone(), proved.clone())).collect()
 }
 
 pub(crate) fn generation(identity: &GenerationIdentity) -> GenerationStatus {
@@ -106,13 +106,13 @@ fn statement(dispatch: &Dispatch, report: &Report) -> Option<StatementStatus> {
 fn replicas(
     record: &Record,
     report: &Report,
-    states: &BTreeMap<ServerUuid, MemberState>,
+    states: &BTreeMap<ServerUuid, ReplicaState>,
 ) -> Vec<ReplicaStatus> {
     let publication = record.payload.dispatches.first();
     let cleanup = last_cleanup(record);
-    let one = |member: &Member| {
-        let server = &member.server_uuid;
-        let state = states.get(server).unwrap_or(&MemberState::Unobserved);
+    let one = |replica: &Replica| {
+        let server = &replica.server_uuid;
+        let state = states.get(server).unwrap_or(&ReplicaState::Unobserved);
         let published = publication.and_then(|dispatch| result_on(dispatch, server, report));
         let cleaned = cleanup.and_then(|dispatch| {
             let result = result_on(dispatch, server, report)?;
@@ -123,10 +123,10 @@ fn replicas(
             })
         });
         ReplicaStatus {
-            shard: record.payload.inventory.is_sharded().then_some(member.shard.into()),
-            replica: member.replica.into(),
-            host: cut(&member.host, MESSAGE_BYTES_MAX),
-            port: member.port.into(),
+            shard: record.payload.inventory.is_sharded().then_some(replica.shard.into()),
+            replica: replica.number.into(),
+            host: cut(&replica.host, MESSAGE_BYTES_MAX),
+            port: replica.port.into(),
             state: state.as_str().to_owned(),
             statement: published.map(|r| result_word(r).as_str().to_owned()),
             exception_code: published.and_then(code),
@@ -134,7 +134,7 @@ fn replicas(
             message: message(state).or_else(|| stuck::line(report, server)),
         }
     };
-    record.payload.inventory.members.iter().map(one).collect()
+    record.payload.inventory.replicas.iter().map(one).collect()
 }
 
 /// The queue shows, or showed, the publishing statement.
@@ -191,10 +191,10 @@ fn result_word(result: HostResult) -> StatementResult {
     }
 }
 
-fn message(state: &MemberState) -> Option<String> {
+fn message(state: &ReplicaState) -> Option<String> {
     match state {
-        MemberState::Unknown(m) => Some(cut(&format!("{}: {:?}", m.name, m.found), MESSAGE_BYTES_MAX)),
-        MemberState::Unobserved => Some("does not respond".to_owned()),
+        ReplicaState::Unknown(m) => Some(cut(&format!("{}: {:?}", m.name, m.found), MESSAGE_BYTES_MAX)),
+        ReplicaState::Unobserved => Some("does not respond".to_owned()),
         _ => None,
     }
 }

@@ -93,7 +93,12 @@ fn projected(
         observed_generation: facts.generation,
         outcome,
         operation_id: shown(report, old, facts.operation.clone(), old.operation_id.clone()),
-        facade_root: shown(report, old, facts.root.map(|r| r.to_string()), old.facade_root.clone()),
+        control_table_root: shown(
+            report,
+            old,
+            facts.root.map(|r| r.to_string()),
+            old.control_table_root.clone(),
+        ),
         start_time: old.start_time.clone().or_else(|| Some(first_seen(report, now))),
         completion_time: match outcome {
             Some(Outcome::Succeeded | Outcome::Failed) => {
@@ -111,15 +116,15 @@ fn projected(
         }),
         ..old.clone()
     };
-    match &report.slot {
-        Some(slot) => evidence::of_slot(&mut new, slot, report),
-        // The witness outlives a slot that another operation took (F-2).
+    match &report.stored {
+        Some(stored) => evidence::of_stored(&mut new, stored, report),
+        // The witness outlives a record that another operation took (F-2).
         None => {
             new.classification =
                 report.class.map(|c| c.as_str().to_owned()).or_else(|| last_seen(old, report));
         }
     }
-    if let Some(listed) = facts.listed.filter(|_| !old.holds_slot()) {
+    if let Some(listed) = facts.listed.filter(|_| !old.holds_record()) {
         evidence::of_history(&mut new, listed);
     }
     if new.dispatch_time.is_none() {
@@ -159,9 +164,9 @@ fn remember(new: &mut ClusterPublicationStatus, old: &ClusterPublicationStatus, 
     new.desired = candidate.or_else(|| old.desired.clone());
 }
 
-/// What the members were seen to be stays true for people and alerts while nobody can look.
+/// What the replicas were seen to be stays true for people and alerts while nobody can look.
 fn last_seen(old: &ClusterPublicationStatus, report: &Report) -> Option<String> {
-    let open = matches!(report.end, End::Waiting | End::Stalled) && old.holds_slot();
+    let open = matches!(report.end, End::Waiting | End::Stalled) && old.holds_record();
     old.classification.clone().filter(|_| open)
 }
 
@@ -173,13 +178,13 @@ fn shown(
     now: Option<String>,
     before: Option<String>,
 ) -> Option<String> {
-    let witness = report.slot.is_none() && old.authority_version.is_some();
+    let witness = report.stored.is_none() && old.authority_version.is_some();
     if witness { before.or(now) } else { now.or(before) }
 }
 
 /// A first pass can end with everything done: it began no later than its record.
 fn first_seen(report: &Report, now: &Time) -> Time {
-    let prepared = report.slot.as_ref().map(|slot| time(slot.record.payload.prepared_ms));
+    let prepared = report.stored.as_ref().map(|stored| time(stored.record.payload.prepared_ms));
     prepared.filter(|prepared| prepared < now).unwrap_or_else(|| now.clone())
 }
 
@@ -195,7 +200,7 @@ pub(crate) fn witness(
         outcome: None,
         phase: Some(phase_name(Phase::Prepared)),
         operation_id: Some(operation.to_owned()),
-        facade_root: Some(root.to_string()),
+        control_table_root: Some(root.to_string()),
         authority_version: i64::try_from(version).ok(),
         dispatch_epoch: Some(0),
         start_time: old.start_time.clone().or_else(|| Some(now.clone())),

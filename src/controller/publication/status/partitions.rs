@@ -26,7 +26,7 @@ pub(crate) fn fit_lists(status: &mut ClusterPublicationStatus, has_room: bool) {
 
 /// How far the replacement is, or else the step that the publication is waiting in.
 pub(super) fn progress(report: &Report) -> String {
-    let counted = report.slot.as_ref().and_then(|slot| counted(&slot.record));
+    let counted = report.stored.as_ref().and_then(|stored| counted(&stored.record));
     counted.unwrap_or_else(|| super::progress::step(report).to_owned())
 }
 

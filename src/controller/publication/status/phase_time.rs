@@ -19,8 +19,8 @@ pub(crate) struct Entered {
 /// The phases that this pass left, with how long each took, and the one that the operation is in now.
 pub(crate) fn left(before: Option<Entered>, report: &Report) -> (Vec<(Phase, u64)>, Option<Entered>) {
     // Nothing was read: nothing is known to have changed.
-    let Some(slot) = &report.slot else { return (Vec::new(), before) };
-    let operation = slot.record.operation;
+    let Some(stored) = &report.stored else { return (Vec::new(), before) };
+    let operation = stored.record.operation;
     let mut now = before.filter(|entered| entered.operation == operation);
     let mut left = Vec::new();
     for written in &report.history {
@@ -31,9 +31,9 @@ pub(crate) fn left(before: Option<Entered>, report: &Report) -> (Vec<(Phase, u64
         }
         now = Some(Entered { operation, phase: written.phase, at_ms: written.at_ms });
     }
-    let phase = slot.record.phase;
+    let phase = stored.record.phase;
     let now = now.filter(|entered| entered.phase == phase).or_else(|| {
-        let at_ms = recorded(&slot.record)?;
+        let at_ms = recorded(&stored.record)?;
         Some(Entered { operation, phase, at_ms })
     });
     (left, now.filter(|_| !phase.is_final()))
@@ -56,7 +56,7 @@ mod tests {
     use crate::build::record_in;
     use publication_protocol::driver::End;
     use publication_protocol::receipt::Look;
-    use publication_protocol::record::Slot;
+    use publication_protocol::record::StoredRecord;
 
     /// A pass that wrote these phases at these times and left the record in the last of them, or in `phase`.
     fn pass(phase: Phase, written: &[(Phase, u64)]) -> Report {
@@ -68,9 +68,9 @@ mod tests {
             cause: None,
             evidence: None,
         };
-        let slot = Slot { record: record_in(phase, 2), version: 9 };
+        let stored = StoredRecord { record: record_in(phase, 2), version: 9 };
         Report {
-            slot: Some(slot),
+            stored: Some(stored),
             history: written.iter().enumerate().map(look).collect(),
             ..Report::of_nothing(End::Waiting, Vec::new())
         }
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn after_a_restart_the_record_says_since_when_or_nothing_is_counted() {
         let dispatching = pass(Phase::Dispatching, &[]);
-        let sent = dispatching.slot.as_ref().unwrap().record.last_dispatch().unwrap().at_ms;
+        let sent = dispatching.stored.as_ref().unwrap().record.last_dispatch().unwrap().at_ms;
         let (_, entered) = left(None, &dispatching);
         let (counted, _) = left(entered, &pass(Phase::InProgress, &[(Phase::InProgress, sent + 40)]));
         assert_eq!(counted, [(Phase::Dispatching, 40)]);
@@ -108,7 +108,7 @@ mod tests {
     fn another_operation_of_the_same_object_has_a_time_of_its_own() {
         let (_, entered) = left(None, &pass(Phase::Prepared, &[(Phase::Prepared, 1_000)]));
         let mut other = pass(Phase::Dispatching, &[(Phase::Dispatching, 9_000)]);
-        other.slot.as_mut().unwrap().record.operation = Digest::of_bytes(b"other");
+        other.stored.as_mut().unwrap().record.operation = Digest::of_bytes(b"other");
         assert_eq!(left(entered, &other).0, []);
     }
 }

@@ -8,7 +8,7 @@ use publication_protocol::driver::End;
 /// What the operator is doing and what it waits for, while a repair runs and needs nobody.
 pub(super) fn running(facts: &Facts<'_>, bytes_max: usize) -> Option<String> {
     let (report, repair) = (facts.report, facts.extension.repair.as_ref()?);
-    if report.slot.is_none()
+    if report.stored.is_none()
         || report.end != End::Waiting
         || report.held.is_some()
         || repair.proved_ms.is_some()

@@ -10,9 +10,9 @@ use crate::kubernetes::findings::told;
 use crate::kubernetes::room::Room;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use publication_protocol::driver::{End, Held};
-use publication_protocol::observation::inventory::member_label;
+use publication_protocol::observation::inventory::replica_label;
 use publication_protocol::record::{Dispatch, Record};
-use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::strategy::exchange::replica::ReplicaState;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::phase::Phase;
@@ -38,7 +38,7 @@ const AFTERWARDS: [ConditionType; 3] =
 enum Gate {
     Admitted,
     Converged,
-    Slot,
+    StoredRecord,
     /// None of them: what was waited for stays as it was told.
     Deadline,
 }
@@ -48,7 +48,7 @@ impl Gate {
         match code {
             ErrorCode::CandidateNotConverged | ErrorCode::RowCountMismatch => Self::Converged,
             ErrorCode::AuthorityConflict | ErrorCode::CasConflict | ErrorCode::CasOutcomeUnknown => {
-                Self::Slot
+                Self::StoredRecord
             }
             ErrorCode::AdmissionDeadline => Self::Deadline,
             _ => Self::Admitted,
@@ -73,12 +73,12 @@ pub(crate) fn conditions(
 ) -> Vec<Condition> {
     let mut c = Conditions::new(&old.conditions, new.observed_generation, now.clone()).within(room.condition);
     let said = said(facts, room);
-    let record = facts.report.slot.as_ref().map(|s| &s.record);
+    let record = facts.report.stored.as_ref().map(|s| &s.record);
     match record.filter(|record| record.phase != Phase::Released) {
         Some(record) => holding(&mut c, record, facts, room),
         None if facts.report.end == End::Succeeded => listed(&mut c),
         // The record could not be read: nothing new is known of what was dispatched.
-        None if old.holds_slot() && record.is_none() => {
+        None if old.holds_record() && record.is_none() => {
             for kind in
                 [ConditionType::Admitted, ConditionType::CandidateConverged, ConditionType::SlotAcquired]
             {
@@ -131,10 +131,10 @@ fn said(facts: &Facts<'_>, room: Room) -> Said {
         Some(Held::Behind(older)) => (Word::Waiting, format!("{older} is ahead in line for this target")),
         None => (Word::Progressing, super::partitions::progress(report)),
     };
-    Said { gate: report.held.as_ref().map(|_| Gate::Slot), reason: reason.into(), text }
+    Said { gate: report.held.as_ref().map(|_| Gate::StoredRecord), reason: reason.into(), text }
 }
 
-/// It was found ready, and waits for the slot.
+/// It was found ready, and waits for the record.
 pub(crate) fn waits_converged(status: &ClusterPublicationStatus) -> bool {
     let waits =
         |c: &Condition| c.type_ == ConditionType::SlotAcquired.as_str() && c.reason == Word::Waiting.as_str();
@@ -166,7 +166,7 @@ pub(crate) const KEPT_OUT: [ErrorCode; 4] = [
 pub(crate) fn is_kept_out(status: &ClusterPublicationStatus) -> bool {
     let code = status.error.as_ref().map(|error| error.code.as_str());
     status.outcome == Some(Outcome::Blocked)
-        && !status.holds_slot()
+        && !status.holds_record()
         && KEPT_OUT.iter().any(|kept_out| Some(kept_out.as_str()) == code)
 }
 
@@ -188,7 +188,7 @@ fn acquired(c: &mut Conditions<'_>, phase: Phase) {
     c.set(ConditionType::SlotAcquired, true, reason, text);
 }
 
-/// Nothing was dispatched, and the slot is not this operation's.
+/// Nothing was dispatched, and the record is not this operation's.
 fn before(c: &mut Conditions<'_>, facts: &Facts<'_>, said: &Said) {
     use ConditionType::{Admitted, CandidateConverged, SlotAcquired};
     let (reason, text) = (said.reason, said.text.as_str());
@@ -207,7 +207,7 @@ fn before(c: &mut Conditions<'_>, facts: &Facts<'_>, said: &Said) {
             c.set(CandidateConverged, false, reason, text);
             c.not_reached(SlotAcquired);
         }
-        Some(Gate::Slot) => {
+        Some(Gate::StoredRecord) => {
             c.not_reached(Admitted);
             // Another operation came first; that takes nobody's place in the queue.
             if facts.report.converged {
@@ -215,7 +215,7 @@ fn before(c: &mut Conditions<'_>, facts: &Facts<'_>, said: &Said) {
             } else {
                 c.keep_true(CandidateConverged);
             }
-            // A facade bound to another cluster is a conflict that does not pass.
+            // A control table bound to another cluster is a conflict that does not pass.
             let holder = |f: &Finding| (f.code, f.severity) == (ErrorCode::AuthorityConflict, Severity::Wait);
             let waits = facts.report.findings.first().is_some_and(holder);
             c.set(SlotAcquired, false, if waits { Word::Waiting.into() } else { reason }, text);
@@ -242,7 +242,7 @@ fn before(c: &mut Conditions<'_>, facts: &Facts<'_>, said: &Said) {
     }
 }
 
-/// The slot is this operation's, or was until its end.
+/// The record is this operation's, or was until its end.
 fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Room) {
     let report = facts.report;
     if report.passed.contains(&Phase::Prepared) {
@@ -262,7 +262,7 @@ fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Roo
     let partial = super::partitions::dispatched(facts.extension);
     c.set(ConditionType::Dispatched, true, Word::Dispatched, partial.as_deref().unwrap_or(text));
     let (completed, outcomes) = (record.phase == Phase::Completed, outcomes(record, facts, room));
-    let published = !report.states.is_empty() && report.states.values().all(MemberState::is_published);
+    let published = !report.states.is_empty() && report.states.values().all(ReplicaState::is_published);
     if completed || published {
         let proved =
             "the operator verified the new table on every replica before it completed the publication"
@@ -326,7 +326,7 @@ fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
 
 /// Whether the publication has completed, and the old table was gone before a statement of the cleanup could rename it (G-6).
 fn has_lost_old_table(facts: &Facts<'_>) -> bool {
-    let Some(record) = facts.report.slot.as_ref().map(|slot| &slot.record) else { return false };
+    let Some(record) = facts.report.stored.as_ref().map(|stored| &stored.record) else { return false };
     let has_failed = |it: &Dispatch| {
         it.receipt.as_ref().is_some_and(|receipt| receipt.codes.values().all(|code| *code != 0))
     };
@@ -335,7 +335,7 @@ fn has_lost_old_table(facts: &Facts<'_>) -> bool {
         && record.payload.verdicts.is_empty()
         && !record.is_partial()
         && record.payload.dispatches.iter().skip(1).all(has_failed)
-        && facts.report.states.values().all(|state| *state == MemberState::Cleaned)
+        && facts.report.states.values().all(|state| *state == ReplicaState::Cleaned)
 }
 
 /// Each replica, by number; the rest is counted.
@@ -344,17 +344,17 @@ fn outcomes(record: &Record, facts: &Facts<'_>, room: Room) -> String {
     if states.is_empty() {
         return String::new();
     }
-    let one = |m: &publication_protocol::observation::inventory::Member| {
-        let state = states.get(&m.server_uuid).unwrap_or(&MemberState::Unobserved);
+    let one = |m: &publication_protocol::observation::inventory::Replica| {
+        let state = states.get(&m.server_uuid).unwrap_or(&ReplicaState::Unobserved);
         let shard = record.payload.inventory.is_sharded().then_some(m.shard);
-        format!("{} {}", member_label(&cut(&m.host, room.host), m.port, shard, m.replica), state.as_str())
+        format!("{} {}", replica_label(&cut(&m.host, room.host), m.port, shard, m.number), state.as_str())
     };
-    let all: Vec<String> = record.payload.inventory.members.iter().map(one).collect();
+    let all: Vec<String> = record.payload.inventory.replicas.iter().map(one).collect();
     let all: Vec<&str> = all.iter().map(String::as_str).collect();
     joined(&all, ", ", room.condition)
 }
 
-/// Completed, and another operation has the slot by now (F-2).
+/// Completed, and another operation has the record by now (F-2).
 fn listed(c: &mut Conditions<'_>) {
     const TEXT: &str = "the Keeper record's history lists this publication as completed";
     c.admitted(&[]);
@@ -401,13 +401,13 @@ fn summary(
     }
 }
 
-/// That another object published this, if one did (H-2). A slot that has gone on does not say which one.
+/// That another object published this, if one did (H-2). A record that has gone on does not say which one.
 fn repeated(old: &ClusterPublicationStatus, facts: &Facts<'_>) -> Option<String> {
-    let Some(slot) = &facts.report.slot else {
+    let Some(stored) = &facts.report.stored else {
         const EARLIER: &str = "an earlier object published this candidate, and another operation has used the Keeper record since";
-        return (!old.holds_slot()).then(|| EARLIER.to_owned());
+        return (!old.holds_record()).then(|| EARLIER.to_owned());
     };
-    let owner = &slot.record.payload.owner;
+    let owner = &stored.record.payload.owner;
     let other = facts.uid.as_deref().is_some_and(|uid| uid != owner.uid);
     other.then(|| format!("{}/{} published this candidate", owner.namespace, owner.name))
 }

@@ -3,7 +3,7 @@ use crate::build::{self, account, dispatched, inventory, prepared, record_in};
 use crate::controller::publication::status::project;
 use publication_protocol::driver::Report;
 use publication_protocol::observation::queue::{Binding, QueueView, Receipt};
-use publication_protocol::record::{Slot, VerdictNote};
+use publication_protocol::record::{StoredRecord, VerdictNote};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::Action;
@@ -13,10 +13,10 @@ fn report(end: End) -> Report {
     Report::of_nothing(end, vec![])
 }
 
-fn of(record: Record, end: End, states: [MemberState; 2]) -> Report {
-    let servers = record.payload.inventory.members.iter().map(|m| m.server_uuid.clone());
+fn of(record: Record, end: End, states: [ReplicaState; 2]) -> Report {
+    let servers = record.payload.inventory.replicas.iter().map(|m| m.server_uuid.clone());
     let states = servers.zip(states).collect();
-    Report { slot: Some(Slot { record, version: 7 }), states, converged: true, ..report(end) }
+    Report { stored: Some(StoredRecord { record, version: 7 }), states, converged: true, ..report(end) }
 }
 
 fn shown(old: &ClusterPublicationStatus, report: &Report) -> ClusterPublicationStatus {
@@ -72,7 +72,7 @@ fn a_reason_is_told_by_the_condition_that_it_concerns() {
     );
     let held = refused(Finding::wait(ErrorCode::AuthorityConflict, "C-8", "held by shop/other"));
     assert_eq!(stages(&held), pairs([UNKNOWN, UNKNOWN, ("False", "Waiting"), UNKNOWN, UNKNOWN, UNKNOWN]));
-    // The facade is bound to another cluster: that does not pass by waiting.
+    // The control table is bound to another cluster: that does not pass by waiting.
     let bound = refused(Finding::block(ErrorCode::AuthorityConflict, "B-5", "bound to another"));
     assert_eq!(stages(&bound)[2], ("False".into(), "AuthorityConflict".into()));
     for (status, text) in [(invalid, "is missing"), (thin, "4 counted"), (held, "held by shop/other")] {
@@ -111,7 +111,7 @@ fn who_waits_or_is_blocked_says_why_in_ready() {
 fn what_the_members_were_stays_told_while_the_record_cannot_be_read() {
     use publication_protocol::strategy::exchange::classify::Classification;
     let mixed =
-        of(record_in(Phase::InProgress, 2), End::Stalled, [MemberState::Committed, MemberState::Pending]);
+        of(record_in(Phase::InProgress, 2), End::Stalled, [ReplicaState::Committed, ReplicaState::Pending]);
     let seen = first(&Report { class: Some(Classification::PartialTerminal), ..mixed });
     let class = |end| shown(&seen, &report(end)).classification;
     assert_eq!(class(End::Waiting).as_deref(), Some("PartialTerminal"));
@@ -123,7 +123,7 @@ fn what_the_members_were_stays_told_while_the_record_cannot_be_read() {
 #[test]
 fn after_completion_every_stage_says_how_it_ended() {
     let done =
-        of(record_in(Phase::Completed, 2), End::Succeeded, [MemberState::Cleaned, MemberState::Cleaned]);
+        of(record_in(Phase::Completed, 2), End::Succeeded, [ReplicaState::Cleaned, ReplicaState::Cleaned]);
     let status = first(&done);
     let wanted = pairs([
         ("True", "Admitted"),
@@ -137,12 +137,12 @@ fn after_completion_every_stage_says_how_it_ended() {
     assert_eq!(message(&status, "Succeeded"), "the new table was published and verified on every replica");
     // Told by the record alone, after a status that was written in between.
     let between =
-        of(record_in(Phase::InProgress, 2), End::Waiting, [MemberState::Committed, MemberState::Pending]);
+        of(record_in(Phase::InProgress, 2), End::Waiting, [ReplicaState::Committed, ReplicaState::Pending]);
     let old = first(&between);
     assert_eq!(stages(&old)[4].0, "False");
     let silent = Report { states: BTreeMap::new(), ..done };
     assert_eq!(stages(&shown(&old, &silent)), wanted);
-    // Another operation has the slot by now.
+    // Another operation has the record by now.
     let listed = shown(&old, &report(End::Succeeded));
     assert!(stages(&listed).iter().all(|(status, _)| status == "True"), "{:?}", stages(&listed));
 }
@@ -152,7 +152,7 @@ fn after_completion_every_stage_says_how_it_ended() {
 #[test]
 fn a_statement_was_sent_once_the_queue_has_shown_it() {
     let pending =
-        || of(record_in(Phase::Dispatching, 2), End::Waiting, [MemberState::Pending, MemberState::Pending]);
+        || of(record_in(Phase::Dispatching, 2), End::Waiting, [ReplicaState::Pending, ReplicaState::Pending]);
     let unseen = first(&pending());
     assert_eq!(message(&unseen, "Dispatched"), MAY_BE_SENT);
     let binding = Binding { entry: "query-0000000001".into(), query_digest: Digest::of_bytes(b"q") };
@@ -174,7 +174,7 @@ fn an_end_by_verdict_is_not_told_as_a_cleanup() {
     let mut record = record_in(Phase::Committed, 2);
     record.phase = Phase::Completed;
     record.payload.verdicts = vec![note("Committed")];
-    let states = [MemberState::Cleaned, MemberState::Cleaned];
+    let states = [ReplicaState::Cleaned, ReplicaState::Cleaned];
     assert_eq!(stages(&first(&of(record, End::Succeeded, states.clone())))[5].1, "ByVerdict");
     let abandoned = of(record_in(Phase::Abandoned, 2), End::Failed, states);
     assert_eq!(stages(&first(&abandoned))[5], ("False".into(), "Abandoned".into()));
@@ -185,8 +185,8 @@ fn an_end_by_verdict_is_not_told_as_a_cleanup() {
 #[test]
 fn a_completed_record_shows_what_it_proves_of_each_replica() {
     let shown = |record: Record| {
-        let slot = Some(Slot { record, version: 7 });
-        let status = first(&Report { slot, ..report(End::Succeeded) });
+        let stored = Some(StoredRecord { record, version: 7 });
+        let status = first(&Report { stored, ..report(End::Succeeded) });
         (status.replicas.iter().map(|r| r.state.clone()).collect::<Vec<_>>(), status.replicas_committed)
     };
     let mut record = record_in(Phase::Completed, 2);
@@ -202,7 +202,7 @@ fn a_repeated_invocation_shows_replicas_and_who_published() {
     let mut record = record_in(Phase::Completed, 2);
     record.payload.owner.uid = "another".into();
     record.payload.owner.name = "first".into();
-    let status = first(&of(record, End::Succeeded, [MemberState::Cleaned, MemberState::Cleaned]));
+    let status = first(&of(record, End::Succeeded, [ReplicaState::Cleaned, ReplicaState::Cleaned]));
     let states: Vec<&str> = status.replicas.iter().map(|r| r.state.as_str()).collect();
     assert_eq!((states, status.replicas_committed.as_deref()), (vec!["Cleaned", "Cleaned"], Some("2/2")));
     assert!(message(&status, "Succeeded").contains("ns/first"), "{}", message(&status, "Succeeded"));
@@ -210,9 +210,10 @@ fn a_repeated_invocation_shows_replicas_and_who_published() {
         status.conditions.iter().find(|c| c.type_ == "Ready").unwrap().reason.clone()
     };
     assert_eq!(reason(&status), "AlreadyPublished");
-    // Another operation has the slot by now: only the object's own status tells whether it was this one.
+    // Another operation has the record by now: only the object's own status tells whether it was this one.
     assert_eq!(reason(&first(&report(End::Succeeded))), "AlreadyPublished");
-    let own = of(record_in(Phase::InProgress, 2), End::Waiting, [MemberState::Pending, MemberState::Pending]);
+    let own =
+        of(record_in(Phase::InProgress, 2), End::Waiting, [ReplicaState::Pending, ReplicaState::Pending]);
     assert_eq!(reason(&shown(&first(&own), &report(End::Succeeded))), "Published");
 }
 
@@ -242,7 +243,7 @@ fn an_older_object_keeps_its_place_unless_it_was_seen_to_be_not_ready() {
 #[test]
 fn trouble_after_a_dispatch_leaves_the_stages_as_they_were() {
     let under_way =
-        of(record_in(Phase::InProgress, 2), End::Waiting, [MemberState::Committed, MemberState::Pending]);
+        of(record_in(Phase::InProgress, 2), End::Waiting, [ReplicaState::Committed, ReplicaState::Pending]);
     let before = first(&under_way);
     let trouble = Finding::wait(ErrorCode::EndpointUnavailable, "B-2", "h1: no answer");
     let after = shown(&before, &Report { findings: vec![trouble], ..report(End::Waiting) });
@@ -264,8 +265,8 @@ fn the_publishing_statement_keeps_its_result_and_the_cleanup_has_its_own() {
     let mut record = dispatched(account(publish), Phase::DropPending, Action::Drop, build::RETIRED, None);
     let codes = BTreeMap::from([(build::server(1), 0), (build::server(2), 359)]);
     record.payload.dispatches[1].receipt = Some(Receipt::of(codes));
-    let retired = MemberState::Retired(build::RETIRED.into());
-    let status = first(&of(record, End::Stalled, [MemberState::Cleaned, retired]));
+    let retired = ReplicaState::Retired(build::RETIRED.into());
+    let status = first(&of(record, End::Stalled, [ReplicaState::Cleaned, retired]));
     let told: Vec<_> = status
         .replicas
         .iter()
@@ -296,11 +297,11 @@ fn the_publishing_statement_keeps_its_result_and_the_cleanup_has_its_own() {
     failed.phase = Phase::InProgress;
     let codes = BTreeMap::from([(build::server(1), 0), (build::server(2), 48)]);
     failed.payload.dispatches[0].receipt = Some(Receipt::of(codes));
-    let status = first(&of(failed, End::Stalled, [MemberState::Committed, MemberState::Pending]));
+    let status = first(&of(failed, End::Stalled, [ReplicaState::Committed, ReplicaState::Pending]));
     assert_eq!((status.replicas[1].exception_code, status.replicas[1].cleanup.clone()), (Some(48), None));
 }
 
-/// The deadline ends waiting; what was waited for stays to be read, and no slot is claimed.
+/// The deadline ends waiting; what was waited for stays to be read, and no record is claimed.
 #[test]
 fn a_deadline_leaves_the_stage_that_was_waited_at() {
     let thin = refused(Finding::wait(ErrorCode::RowCountMismatch, "B-8", "4 counted"));
@@ -328,7 +329,8 @@ fn a_cleanup_that_waits_says_which_step_it_is_at() {
         (Phase::RetirePending, "is being renamed"),
         (Phase::DropPending, "is being dropped"),
     ] {
-        let report = of(record_in(phase, 2), End::Waiting, [MemberState::Committed, MemberState::Committed]);
+        let report =
+            of(record_in(phase, 2), End::Waiting, [ReplicaState::Committed, ReplicaState::Committed]);
         let ready = message(&first(&report), "Ready");
         assert!(ready.contains(step), "{phase}: {ready}");
     }

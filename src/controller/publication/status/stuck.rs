@@ -1,4 +1,4 @@
-//! What a status says of a statement that does not progress (K13): the cause, the whole of it in one line, each member's
+//! What a status says of a statement that does not progress: the cause, the whole of it in one line, each replica's
 //! part.
 
 use crate::api::{MESSAGE_BYTES_MAX, Reason};
@@ -24,11 +24,11 @@ fn stuck_cause(report: &Report) -> Option<&StuckCause> {
 /// Reason and message of the conditions, where no error has one.
 pub(crate) fn reason(report: &Report) -> Option<(Reason, String)> {
     let stuck = report.stuck.as_ref()?;
-    let inventory = report.slot.as_ref().map(|slot| &slot.record.payload.inventory);
+    let inventory = report.stored.as_ref().map(|stored| &stored.record.payload.inventory);
     Some((stuck_cause(report)?.into(), inventory.map_or_else(|| stuck.message(), |it| stuck.message_in(it))))
 }
 
-/// One member's part.
+/// One replica's part.
 pub(crate) fn line(report: &Report, server: &ServerUuid) -> Option<String> {
     let waited = report.stuck.as_ref()?.of(server)?;
     Some(cut(&waited.line(), MESSAGE_BYTES_MAX))

@@ -11,10 +11,10 @@ use publication_operator::clickhouse::catalog::probe::probe;
 use publication_operator::clickhouse::{
     Authority, BootstrapOutcome, Connection, ConnectionSpec, DistributedDdl, Endpoint, Timeouts, TlsMaterial,
 };
-use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::authority::{Mutation, Now};
 use publication_protocol::driver::ports::ControlTable;
-use publication_protocol::observation::inventory::{Inventory, MemberView};
+use publication_protocol::observation::inventory::{Inventory, ReplicaView};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::identity::{Action, CorrelationToken, Random, RootId};
 use std::collections::BTreeMap;
@@ -56,9 +56,9 @@ async fn create_control_table(cluster: &ClickHouseCluster) -> Result<RootId> {
     let created = ddl.bootstrap(&server.server_uuid, root, &token).await;
     expect("the CREATE of the control table", &created, &BootstrapOutcome::Answered(None))?;
 
-    let view = MemberView { server_uuid: server.server_uuid.clone(), rows: server.view };
+    let view = ReplicaView { server_uuid: server.server_uuid.clone(), rows: server.view };
     let inventory = Inventory::agree(CLUSTER, &[view], false).ok().context("the members of the cluster")?;
-    let binding = Mutation::Insert(FacadeBinding::of(&inventory).encode());
+    let binding = Mutation::Insert(ControlTableBinding::of(&inventory).encode());
     Authority::new(connection).mutate(&server.server_uuid, &binding).await;
     Ok(root)
 }

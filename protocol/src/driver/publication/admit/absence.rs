@@ -10,8 +10,8 @@ use crate::authority::read::AuthorityRead;
 use crate::driver::examination::{Answer, Facts};
 use crate::driver::intent::check_size;
 use crate::driver::publication::{Pass, Tick};
-use crate::record::{Absent, Record, Slot};
-use crate::strategy::exchange::replica::MemberState;
+use crate::record::{Absent, Record, StoredRecord};
+use crate::strategy::exchange::replica::ReplicaState;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -33,7 +33,7 @@ impl Excused {
     pub(super) fn narrow(&self, facts: &mut Facts, answer: &mut Answer) {
         facts.activity.iter_mut().for_each(|activity| self.absence.narrow_activity(activity));
         match answer {
-            Answer::Members(members) => self.absence.narrow_members(members),
+            Answer::Replicas(replicas) => self.absence.narrow_replicas(replicas),
             Answer::Preflight(preflight) => self.absence.narrow_preflight(preflight),
             Answer::Contents(_, contents) => self.absence.narrow_contents(contents),
             _ => {}
@@ -44,7 +44,7 @@ impl Excused {
     pub(super) fn record(
         &self,
         pass: &Pass,
-        over: &Slot,
+        over: &StoredRecord,
         admitted: Admitted,
         tick: &Tick,
     ) -> Result<Record, Finding> {
@@ -53,7 +53,7 @@ impl Excused {
             return Err(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
         };
         let mut record = pass.intent.prepare(Some(over), admitted, tick.now, &tick.random)?;
-        let absent = Absent { members: self.absence.members.clone(), verdict: self.verdict.clone() };
+        let absent = Absent { replicas: self.absence.replicas.clone(), verdict: self.verdict.clone() };
         record.extension.absent = Some(Box::new(absent));
         check_size(&record).map(|()| record)
     }
@@ -62,13 +62,13 @@ impl Excused {
 /// `missing` says who did not answer this read of the record. It stands unless a verdict excuses exactly those replicas.
 pub(crate) fn unexcused(
     pass: &mut Pass,
-    slot: Option<&Slot>,
+    stored: Option<&StoredRecord>,
     read: &AuthorityRead,
     missing: Option<Finding>,
 ) -> Option<Finding> {
     pass.admission.excused = None;
     let missing = missing?;
-    let absence = match slot.and_then(|slot| absence(pass, &slot.record, read)) {
+    let absence = match stored.and_then(|stored| absence(pass, &stored.record, read)) {
         None => return Some(missing),
         Some(Ok(absence)) => absence,
         Some(Err(why)) => {
@@ -76,7 +76,7 @@ pub(crate) fn unexcused(
             return Some(Rule::X4.waits(missing.code, message).remedied(remedies::NEEDS_EVERY_REPLICA));
         }
     };
-    let digest = evidence(pass.intent.operation, &absence.members);
+    let digest = evidence(pass.intent.operation, &absence.replicas);
     let Some(excuse) = pass.intent.terms.excuses.iter().find(|excuse| excuse.evidence == digest) else {
         pass.report.evidence = Some(digest);
         return Some(Rule::X4.waits(missing.code, missing.message).remedied(remedies::ALLOW_UNREACHABLE));
@@ -101,17 +101,18 @@ fn absence(pass: &Pass, record: &Record, read: &AuthorityRead) -> Option<Result<
 
 /// Whether the record was prepared without other replicas than those that are excused now.
 pub(crate) fn has_changed(admission: &Admission, record: &Record) -> bool {
-    let excused = admission.excused.as_deref().map(|excused| &excused.absence.members);
-    excused != record.extension.absent.as_deref().map(|absent| &absent.members)
+    let excused = admission.excused.as_deref().map(|excused| &excused.absence.replicas);
+    excused != record.extension.absent.as_deref().map(|absent| &absent.replicas)
 }
 
 /// Every replica has the restored table, except absent ones. Somebody must bring those back.
-pub(crate) fn awaited(record: &Record, states: &BTreeMap<ServerUuid, MemberState>) -> Option<Finding> {
-    let absent = &record.extension.absent.as_ref().filter(|_| record.phase == Phase::InProgress)?.members;
+pub(crate) fn awaited(record: &Record, states: &BTreeMap<ServerUuid, ReplicaState>) -> Option<Finding> {
+    let absent = &record.extension.absent.as_ref().filter(|_| record.phase == Phase::InProgress)?.replicas;
     let inventory = &record.payload.inventory;
     let mut silent = Vec::new();
-    for (server, state) in states.iter().filter(|(_, state)| **state != MemberState::Committed) {
-        silent.push(inventory.name_of(absent.by_uuid(server).filter(|_| *state == MemberState::Unobserved)?));
+    for (server, state) in states.iter().filter(|(_, state)| **state != ReplicaState::Committed) {
+        silent
+            .push(inventory.name_of(absent.by_uuid(server).filter(|_| *state == ReplicaState::Unobserved)?));
     }
     if silent.is_empty() {
         return None;

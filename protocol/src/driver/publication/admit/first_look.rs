@@ -1,9 +1,9 @@
-//! D-1: what the two names are before the slot is taken. The object's status keeps it, so that an exchange that somebody makes
+//! D-1: what the two names are before the record is taken. The object's status keeps it, so that an exchange that somebody makes
 //! by hand while the object waits is never undone.
 
 use crate::driver::publication::{Pass, PortCall, Stage, Then};
 use crate::observation::generation::TableFact;
-use crate::observation::members::{MemberAnswer, MembersAnswer};
+use crate::observation::replicas::{ReplicaAnswer, ReplicasAnswer};
 use crate::types::finding::Finding;
 
 /// Reads both tables in a pass that ends with these findings, without an admission.
@@ -20,28 +20,29 @@ impl FirstLook {
         }
         let names = &pass.intent.names;
         let ask = pass.ask(vec![names.target.clone(), names.candidate.clone()]);
-        Stage::FirstLook(Self { findings }).asks(PortCall::members(ask))
+        Stage::FirstLook(Self { findings }).asks(PortCall::replicas(ask))
     }
 
-    pub(crate) fn resume(self, pass: &mut Pass, answer: &MembersAnswer) -> Then {
+    pub(crate) fn resume(self, pass: &mut Pass, answer: &ReplicasAnswer) -> Then {
         note_names(pass, answer);
         Then::Trouble(self.findings)
     }
 }
 
-/// Also of members that cannot be admitted yet: by then the tables may be exchanged.
-pub(super) fn note_names(pass: &mut Pass, answer: &MembersAnswer) {
+/// Also of replicas that cannot be admitted yet: by then the tables may be exchanged.
+pub(super) fn note_names(pass: &mut Pass, answer: &ReplicasAnswer) {
     let names = &pass.intent.names;
-    // P-3: UUIDs may differ by member, so the status goes on following a member that has a table which it remembers.
+    // P-3: UUIDs may differ by replica, so the status goes on following a replica that has a table which it remembers.
     let remembered: Vec<_> = pass.intent.replaces.iter().chain(&pass.intent.publishes).collect();
-    let is_followed = |member: &&MemberAnswer| {
-        member.tables.values().filter_map(TableFact::identity).any(|table| remembered.contains(&&table.uuid))
+    let is_followed = |replica: &&ReplicaAnswer| {
+        replica.tables.values().filter_map(TableFact::identity).any(|table| remembered.contains(&&table.uuid))
     };
-    let mut members: Vec<_> = answer.members.iter().filter(is_followed).collect();
-    if members.is_empty() && (remembered.is_empty() || answer.failures.is_empty()) {
-        members.extend(&answer.members);
+    let mut replicas: Vec<_> = answer.replicas.iter().filter(is_followed).collect();
+    if replicas.is_empty() && (remembered.is_empty() || answer.failures.is_empty()) {
+        replicas.extend(&answer.replicas);
     }
-    let seen = |name: &String| members.iter().find_map(|member| member.tables.get(name)?.identity().cloned());
+    let seen =
+        |name: &String| replicas.iter().find_map(|replica| replica.tables.get(name)?.identity().cloned());
     pass.report.target = seen(&names.target);
     pass.report.candidate = seen(&names.candidate);
 }

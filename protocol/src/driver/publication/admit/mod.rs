@@ -16,7 +16,7 @@ use crate::driver::examination::{Answer, Examination, Examined, Facts, Purpose, 
 use crate::driver::ports::Beside;
 use crate::driver::publication::in_set::guest;
 use crate::driver::publication::observe::torn_reads::Confirming;
-use crate::record::Slot;
+use crate::record::StoredRecord;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -52,7 +52,7 @@ pub(crate) struct Admission {
 /// Makes the reads of admission, while the record is free.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Admitting {
-    slot: Option<Slot>,
+    stored: Option<StoredRecord>,
     facts: Box<Facts>,
 }
 
@@ -66,10 +66,10 @@ impl Admitting {
         let is_held = pass.intent.suspended || tick.stopping;
         let purpose = if is_held || pass.intent.behind.is_some() { Purpose::Wait } else { Purpose::Publish };
         let mut found =
-            admission(&Examination { purpose, ..examination(pass, self.slot.as_ref(), &self.facts) });
+            admission(&Examination { purpose, ..examination(pass, self.stored.as_ref(), &self.facts) });
         if let Some(read) = found.needs.pop() {
             if pass.set.is_guest() {
-                return guest::admit(pass, self.slot);
+                return guest::admit(pass, self.stored);
             }
             return Stage::Admitting(self).asks(call_for(read, beside_the_tables(pass, purpose)));
         }
@@ -84,16 +84,16 @@ impl Admitting {
         }
         keep(pass, &mut found, objection.as_ref());
         let Some((topic, findings)) = objection else {
-            return found.admitted.map_or_else(Then::halt, |admitted| Then::Take(self.slot, admitted));
+            return found.admitted.map_or_else(Then::halt, |admitted| Then::Take(self.stored, admitted));
         };
         match (topic, pass.intent.behind.clone()) {
             (Topic::Turn, _) if is_held => Then::HoldBack,
             (Topic::Turn, Some(older)) => pass.hold(Held::Behind(older), tick),
             (Topic::Turn | Topic::Placement, _) if findings.is_empty() => {
-                placement::fit_candidate(pass, self.slot.as_ref(), tick)
+                placement::fit_candidate(pass, self.stored.as_ref(), tick)
             }
             // Nobody answered this read, but a smaller one may still show what the names are.
-            (Topic::Tables, _) if found.holders.members.is_empty() => {
+            (Topic::Tables, _) if found.holders.replicas.is_empty() => {
                 FirstLook::before_ending(pass, findings)
             }
             (Topic::Placement | Topic::Tables | Topic::Age, _) => Confirming::before_ending(findings),
@@ -111,12 +111,16 @@ impl Admitting {
     }
 }
 
-pub(super) fn examination<'a>(pass: &'a Pass, slot: Option<&'a Slot>, facts: &'a Facts) -> Examination<'a> {
+pub(super) fn examination<'a>(
+    pass: &'a Pass,
+    stored: Option<&'a StoredRecord>,
+    facts: &'a Facts,
+) -> Examination<'a> {
     Examination {
         intent: &pass.intent,
-        slot,
+        stored,
         // X-4 has compared them with the whole cluster.
-        control_tables: pass.admission.excused.is_none().then_some(&pass.facades),
+        control_tables: pass.admission.excused.is_none().then_some(&pass.control_tables),
         in_set: pass.set.is_member(),
         distribution_proved: pass.retries.distribution_proved,
         purpose: Purpose::Publish,
@@ -143,7 +147,7 @@ fn beside_the_tables(pass: &Pass, purpose: Purpose) -> Beside {
 /// The call for a read of admission or of the last check.
 pub(super) fn call_for(read: Read, beside: Beside) -> PortCall {
     match read {
-        Read::Members(ask) => PortCall::Members { ask, beside },
+        Read::Replicas(ask) => PortCall::Replicas { ask, beside },
         Read::Database(ask) => PortCall::Database(ask),
         other => PortCall::Examine(other),
     }
@@ -151,12 +155,12 @@ pub(super) fn call_for(read: Read, beside: Beside) -> PortCall {
 
 /// False if no examination can have asked for this reply.
 pub(super) fn add_reply(pass: &Pass, facts: &mut Facts, reply: PortAnswer) -> bool {
-    let mut answer = match (reply, &facts.members) {
-        (PortAnswer::Members { members, activity, further }, None) => {
+    let mut answer = match (reply, &facts.replicas) {
+        (PortAnswer::Replicas { replicas, activity, further }, None) => {
             facts.activity = activity;
             further.into_iter().for_each(|answer| facts.add(answer));
             facts.are_unordered = facts.preflight.is_some();
-            Answer::Members(members)
+            Answer::Replicas(replicas)
         }
         (PortAnswer::Database(database), _) => Answer::Database(database),
         (PortAnswer::Examined(Answer::Preflight(_)), None) => return false,

@@ -11,37 +11,37 @@ use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::{After, Pass, PortAnswer, PortCall, Report, Stage, Then, Tick};
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries, is_replicated};
-use crate::observation::members::MembersAnswer;
-use crate::record::{Destination, Retained, Slot};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Destination, Retained, StoredRecord};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::limits::RETAINED_MAX;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
-/// Reads the members, and then a `Replicated` database, before a move takes the record.
+/// Reads the replicas, and then a `Replicated` database, before a move takes the record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Moving {
     planned: PlannedMove,
-    members: Option<MembersAnswer>,
+    replicas: Option<ReplicasAnswer>,
 }
 
 impl Moving {
-    pub(super) fn begin(pass: &Pass, over: &Slot, generation: Retained, to: Destination) -> Then {
+    pub(super) fn begin(pass: &Pass, over: &StoredRecord, generation: Retained, to: Destination) -> Then {
         let planned = PlannedMove { over: over.clone(), generation, to, leftover: false };
         let ask = pass.ask_with_health(planned.names());
-        Stage::Moving(Box::new(Self { planned, members: None })).asks(PortCall::members(ask))
+        Stage::Moving(Box::new(Self { planned, replicas: None })).asks(PortCall::replicas(ask))
     }
 
     pub(crate) fn resume(mut self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
-        match (&self.members, reply) {
+        match (&self.replicas, reply) {
             // A recovering replica seems to lack tables that it has, so its database is judged first (P-6).
-            (None, PortAnswer::Members { members: answer, .. }) if is_replicated(&answer) => {
-                self.members = Some(answer);
+            (None, PortAnswer::Replicas { replicas: answer, .. }) if is_replicated(&answer) => {
+                self.replicas = Some(answer);
                 let ask = DatabaseAsk::new(&pass.intent.names.database, LogEntries::NONE);
                 Stage::Moving(Box::new(self)).asks(PortCall::Database(ask))
             }
-            (None, PortAnswer::Members { members: answer, .. }) => self.take(pass, &answer, None, tick),
+            (None, PortAnswer::Replicas { replicas: answer, .. }) => self.take(pass, &answer, None, tick),
             (Some(answer), PortAnswer::Database(log)) => self.take(pass, answer, Some(&log), tick),
             _ => Then::halt(),
         }
@@ -51,15 +51,16 @@ impl Moving {
     fn take(
         &self,
         pass: &mut Pass,
-        answer: &MembersAnswer,
+        answer: &ReplicasAnswer,
         log: Option<&DatabaseAnswer>,
         tick: &Tick,
     ) -> Then {
         let (intent, planned) = (&pass.intent, &self.planned);
-        let now = match pass.inventory(answer).and_then(|now| bound_to(&now, &pass.facades).map(|()| now)) {
-            Ok(now) => now,
-            Err(finding) => return finding.into(),
-        };
+        let now =
+            match pass.inventory(answer).and_then(|now| bound_to(&now, &pass.control_tables).map(|()| now)) {
+                Ok(now) => now,
+                Err(finding) => return finding.into(),
+            };
         let database = match log.map(|read| read.admit(&pass.subject(), &now)).transpose() {
             Ok(database) => database,
             Err(findings) => return Then::Trouble(findings),
@@ -104,27 +105,27 @@ impl Moving {
 /// A rollback first finishes its own move, or takes that move back if it gives up.
 pub(super) fn unfinished(
     pass: &Pass,
-    slot: Option<&Slot>,
+    stored: Option<&StoredRecord>,
     missing: Option<&Finding>,
     tick: &Tick,
 ) -> Option<Then> {
-    let (slot, restores) = slot.zip(pass.intent.terms.retention.restores)?;
-    if !slot.record.phase.is_final() {
-        let moved = slot.record.extension.retention.moves.as_ref()?;
+    let (stored, restores) = stored.zip(pass.intent.terms.retention.restores)?;
+    if !stored.record.phase.is_final() {
+        let moved = stored.record.extension.retention.moves.as_ref()?;
         let own = moved.generation == restores && moved.to != Destination::Dropped;
-        return own.then(|| Then::Observe(slot.clone()));
+        return own.then(|| Then::Observe(stored.clone()));
     }
-    let superseded = pass.intent.check_newer(slot).is_err();
+    let superseded = pass.intent.check_newer(stored).is_err();
     let gives_up = pass.gives_up() || superseded;
-    let ended = slot.record.operation == pass.intent.operation && slot.record.phase != Phase::Released;
+    let ended = stored.record.operation == pass.intent.operation && stored.record.phase != Phase::Released;
     let may_send = missing.is_none() && !pass.is_forbidden() && !tick.stopping;
-    let staged = staged(pass, slot).filter(|_| gives_up && !ended && may_send)?;
-    Some(Moving::begin(pass, slot, staged, Destination::Retired))
+    let staged = staged(pass, stored).filter(|_| gives_up && !ended && may_send)?;
+    Some(Moving::begin(pass, stored, staged, Destination::Retired))
 }
 
 /// The retained table that has this rollback's candidate name, if a move could take it now.
-pub(crate) fn staged(pass: &Pass, slot: &Slot) -> Option<Retained> {
-    let generations = slot.record.generations();
+pub(crate) fn staged(pass: &Pass, stored: &StoredRecord) -> Option<Retained> {
+    let generations = stored.record.generations();
     let wanted =
         retention::restored(&pass.intent.names, &pass.intent.terms.retention, &generations).ok()??;
     (wanted.name == pass.intent.names.candidate).then(|| wanted.clone())
@@ -139,12 +140,13 @@ pub(super) fn look_under(pass: &mut Pass, present: &str) {
 }
 
 /// The move that follows the first admission of a rollback.
-pub(super) fn to_candidate_name(pass: &mut Pass, slot: Option<&Slot>) -> Option<Then> {
+pub(super) fn to_candidate_name(pass: &mut Pass, stored: Option<&StoredRecord>) -> Option<Then> {
     let candidate = pass.admission.final_name.take()?;
     let name = std::mem::replace(&mut pass.intent.names.candidate, candidate.clone());
-    let generation = slot.iter().flat_map(|slot| slot.record.generations()).find(|kept| kept.name == name);
-    Some(match slot.zip(generation) {
-        Some((slot, kept)) => Moving::begin(pass, slot, kept, Destination::Candidate(candidate)),
+    let generation =
+        stored.iter().flat_map(|stored| stored.record.generations()).find(|kept| kept.name == name);
+    Some(match stored.zip(generation) {
+        Some((stored, kept)) => Moving::begin(pass, stored, kept, Destination::Candidate(candidate)),
         None => Then::halt(),
     })
 }
@@ -152,13 +154,13 @@ pub(super) fn to_candidate_name(pass: &mut Pass, slot: Option<&Slot>) -> Option<
 /// A move or a transition has ended.
 pub(crate) fn start_over(pass: &mut Pass) -> Then {
     forget_replicas(&mut pass.report);
-    pass.seen_slot = None;
+    pass.seen_record = None;
     Then::ReadRecord(Stage::Opening)
 }
 
 /// If the pass ends during a move, its findings say so.
 pub(crate) fn name_in_findings(pass: &mut Pass, findings: &mut [Finding]) {
-    let record = pass.seen_slot.as_ref().map(|slot| &slot.record).filter(|record| record.is_move());
+    let record = pass.seen_record.as_ref().map(|stored| &stored.record).filter(|record| record.is_move());
     let Some(record) = record.filter(|_| pass.report.class.is_some()) else { return };
     let verb = match record.extension.retention.destination() {
         Destination::Dropped => "dropping",

@@ -11,8 +11,8 @@ use crate::driver::publication::in_set::other_set::OtherSet;
 use crate::driver::publication::repair::why_abandoned;
 use crate::driver::publication::{End, Pass, PortCall, Requeue, Stage, Then, Tick};
 use crate::driver::recreated::{Listed, earlier_operation};
-use crate::observation::members::MembersAnswer;
-use crate::record::{Ending, Slot};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Ending, StoredRecord};
 use crate::strategy::exchange::replica::observe;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -24,25 +24,27 @@ pub(crate) fn open(pass: &mut Pass, read: &AuthorityRead, tick: &Tick) -> Then {
         Ok(found) => found,
         Err(finding) => return unread(pass, finding),
     };
-    let (slot, missing) = (found.slot, found.missing);
-    pass.seen_slot.clone_from(&slot);
+    let (stored, missing) = (found.stored, found.missing);
+    pass.seen_record.clone_from(&stored);
     // The coordinator decides this for all tables of a set together.
-    if let Some(slot) = slot.as_ref().filter(|_| !pass.set.is_member()) {
-        pass.intent.operation = earlier_operation(&pass.intent, slot).unwrap_or(pass.intent.operation);
+    if let Some(stored) = stored.as_ref().filter(|_| !pass.set.is_member()) {
+        pass.intent.operation = earlier_operation(&pass.intent, stored).unwrap_or(pass.intent.operation);
     }
     if pass.upkeep.is_some() {
-        return upkeep::begin(pass, slot, missing.as_ref(), tick);
+        return upkeep::begin(pass, stored, missing.as_ref(), tick);
     }
-    if let Some(then) = moving::unfinished(pass, slot.as_ref(), missing.as_ref(), tick) {
+    if let Some(then) = moving::unfinished(pass, stored.as_ref(), missing.as_ref(), tick) {
         return then;
     }
-    if let Some(then) = gates::after_first_read(pass, slot.as_ref(), missing.as_ref(), tick) {
+    if let Some(then) = gates::after_first_read(pass, stored.as_ref(), missing.as_ref(), tick) {
         return then;
     }
-    let missing = absence::unexcused(pass, slot.as_ref(), read, missing);
-    match slot {
-        Some(slot) if slot.record.operation == pass.intent.operation => own_slot(pass, slot, missing, tick),
-        Some(slot) => foreign_slot(pass, slot, missing, tick),
+    let missing = absence::unexcused(pass, stored.as_ref(), read, missing);
+    match stored {
+        Some(stored) if stored.record.operation == pass.intent.operation => {
+            own_record(pass, stored, missing, tick)
+        }
+        Some(stored) => foreign_record(pass, stored, missing, tick),
         None => may_take(pass, None, missing, tick),
     }
 }
@@ -56,69 +58,69 @@ fn unread(pass: &Pass, finding: Finding) -> Then {
     finding.into()
 }
 
-fn own_slot(pass: &mut Pass, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Then {
+fn own_record(pass: &mut Pass, stored: StoredRecord, missing: Option<Finding>, tick: &Tick) -> Then {
     pass.report.converged = true;
-    match slot.record.phase {
+    match stored.record.phase {
         Phase::Completed if pass.intent.witnessed.is_some() => Then::done(End::Succeeded),
         // Asked again by another object with the same invocation: report, and look whether it still holds (H-2).
         Phase::Completed => {
-            let ask = pass.ask(slot.record.all_names());
-            Stage::LookingBack(LookingBack { slot }).asks(PortCall::members(ask))
+            let ask = pass.ask(stored.record.all_names());
+            Stage::LookingBack(LookingBack { stored }).asks(PortCall::replicas(ask))
         }
-        Phase::Abandoned => Then::fail(vec![why_abandoned(&slot.record)]),
+        Phase::Abandoned => Then::fail(vec![why_abandoned(&stored.record)]),
         Phase::Released => {
             pass.report.converged = false;
-            may_take(pass, Some(slot), missing, tick)
+            may_take(pass, Some(stored), missing, tick)
         }
         Phase::Prepared => match missing {
-            // A member that cannot be read is no reason to release, but deletion and a deadline are (C-10).
+            // A replica that cannot be read is no reason to release, but deletion and a deadline are (C-10).
             Some(finding) if !pass.gives_up() && pass.intent.denied.is_none() => finding.into(),
-            _ => Then::Prepared(slot),
+            _ => Then::Prepared(stored),
         },
-        _ => Then::Observe(slot),
+        _ => Then::Observe(stored),
     }
 }
 
-fn foreign_slot(pass: &mut Pass, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Then {
-    let listed = slot.record.payload.recent.iter().rev().find(|r| r.operation == pass.intent.operation);
+fn foreign_record(pass: &mut Pass, stored: StoredRecord, missing: Option<Finding>, tick: &Tick) -> Then {
+    let listed = stored.record.payload.recent.iter().rev().find(|r| r.operation == pass.intent.operation);
     match listed.map(|r| r.ending) {
-        // An operation listed as completed reports success, wherever the slot is now (F-2).
+        // An operation listed as completed reports success, wherever the record is now (F-2).
         Some(Ending::Completed) => {
-            pass.admission.listed = Listed::of(&slot, pass.intent.operation).map(Box::new);
+            pass.admission.listed = Listed::of(&stored, pass.intent.operation).map(Box::new);
             return Then::done(End::Succeeded);
         }
         Some(Ending::Abandoned) => return Then::fail(vec![abandoned()]),
         Some(Ending::Released) | None => {}
     }
-    if let Some(then) = placement::continue_transition(pass, &slot, tick) {
+    if let Some(then) = placement::continue_transition(pass, &stored, tick) {
         return then;
     }
     if pass.intent.deleted {
         return Then::done(End::Gone);
     }
-    if slot.record.phase.is_final() {
-        return may_take(pass, Some(slot), missing, tick);
+    if stored.record.phase.is_final() {
+        return may_take(pass, Some(stored), missing, tick);
     }
-    if slot.record.extension.set.is_some() {
-        return OtherSet::begin(pass, slot, missing.as_ref(), tick);
+    if stored.record.extension.set.is_some() {
+        return OtherSet::begin(pass, stored, missing.as_ref(), tick);
     }
 
-    // Nothing is taken over while a member's view of the slot is missing (B-5).
-    if let (Phase::Prepared, Some(finding), None) = (slot.record.phase, &missing, expired(&pass.intent)) {
+    // Nothing is taken over while a replica's view of the record is missing (B-5).
+    if let (Phase::Prepared, Some(finding), None) = (stored.record.phase, &missing, expired(&pass.intent)) {
         return FirstLook::before_ending(pass, vec![finding.clone()]);
     }
-    if slot.record.phase == Phase::Prepared {
-        return AskingOwner::begin(pass, slot, tick);
+    if stored.record.phase == Phase::Prepared {
+        return AskingOwner::begin(pass, stored, tick);
     }
-    if pass.is_foreign(&slot) {
+    if pass.is_foreign(&stored) {
         // Only the upkeep can finish it, and it may not know of this record yet.
-        pass.met.waited_for = Some(slot.record.target());
+        pass.met.waited_for = Some(stored.record.target());
     }
-    wait_for_holder(pass, &slot)
+    wait_for_holder(pass, &stored)
 }
 
-pub(crate) fn wait_for_holder(pass: &Pass, slot: &Slot) -> Then {
-    wait_for(pass, held_against(slot, &pass.intent.owner))
+pub(crate) fn wait_for_holder(pass: &Pass, stored: &StoredRecord) -> Then {
+    wait_for(pass, held_against(stored, &pass.intent.owner))
 }
 
 pub(crate) fn wait_for(pass: &Pass, why: Finding) -> Then {
@@ -129,12 +131,17 @@ pub(crate) fn wait_for(pass: &Pass, why: Finding) -> Then {
 }
 
 /// The record is free.
-pub(super) fn may_take(pass: &mut Pass, slot: Option<Slot>, missing: Option<Finding>, tick: &Tick) -> Then {
+pub(super) fn may_take(
+    pass: &mut Pass,
+    stored: Option<StoredRecord>,
+    missing: Option<Finding>,
+    tick: &Tick,
+) -> Then {
     if pass.intent.deleted {
         return Then::done(End::Gone);
     }
     if let Some(expired) = expired(&pass.intent) {
-        return fail_expired(pass, slot.as_ref(), expired, tick);
+        return fail_expired(pass, stored.as_ref(), expired, tick);
     }
     if let Some(denied) = pass.intent.denied.clone() {
         return denied.into();
@@ -142,17 +149,17 @@ pub(super) fn may_take(pass: &mut Pass, slot: Option<Slot>, missing: Option<Find
     if let Some(finding) = missing {
         return FirstLook::before_ending(pass, vec![finding]);
     }
-    Admitting { slot, facts: Box::default() }.judge(pass, tick)
+    Admitting { stored, facts: Box::default() }.judge(pass, tick)
 }
 
-/// A PREPARED write that got no response could still land and take the slot for a failed object (C-10). So the slot is
+/// A PREPARED write that got no response could still land and take the record for a failed object (C-10). So the record is
 /// first taken and released: the late write then no longer matches its version.
-fn fail_expired(pass: &mut Pass, slot: Option<&Slot>, expired: Finding, tick: &Tick) -> Then {
-    let version = slot.map(|slot| slot.version);
+fn fail_expired(pass: &mut Pass, stored: Option<&StoredRecord>, expired: Finding, tick: &Tick) -> Then {
+    let version = stored.map(|stored| stored.version);
     match pass.retries.unanswered_prepare.take() {
         Some((over, mut write)) if over == version && write.record.operation == pass.intent.operation => {
             write.record.fence = FenceToken::draw(&tick.random);
-            prepare::write(pass, slot, *write, tick)
+            prepare::write(pass, stored, *write, tick)
         }
         _ => Then::fail(vec![expired]),
     }
@@ -161,12 +168,12 @@ fn fail_expired(pass: &mut Pass, slot: Option<&Slot>, expired: Finding, tick: &T
 /// Reports a completed publication again, with a warning if the target has changed since (H-2).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct LookingBack {
-    slot: Slot,
+    stored: StoredRecord,
 }
 
 impl LookingBack {
-    pub(crate) fn resume(self, pass: &mut Pass, answer: &MembersAnswer) -> Then {
-        pass.report.states = observe(&self.slot.record, answer).0;
-        Then::end(End::Succeeded, drifted(&self.slot, answer).into_iter().collect(), Requeue::Never)
+    pub(crate) fn resume(self, pass: &mut Pass, answer: &ReplicasAnswer) -> Then {
+        pass.report.states = observe(&self.stored.record, answer).0;
+        Then::end(End::Succeeded, drifted(&self.stored, answer).into_iter().collect(), Requeue::Never)
     }
 }

@@ -10,94 +10,95 @@ use crate::driver::publication::dispatch::queue_check::QueueCheck;
 use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::in_set::gates;
 use crate::driver::publication::{After, End, Pass, PortCall, Requeue, Stage, Then, Tick};
-use crate::record::Slot;
+use crate::record::StoredRecord;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
-pub(crate) fn take(pass: &mut Pass, slot: Option<&Slot>, admitted: Admitted, tick: &Tick) -> Then {
-    if let Some(then) = gates::before_taking(pass, slot, &admitted) {
+pub(crate) fn take(pass: &mut Pass, stored: Option<&StoredRecord>, admitted: Admitted, tick: &Tick) -> Then {
+    if let Some(then) = gates::before_taking(pass, stored, &admitted) {
         return then;
     }
-    let record = if let Some((slot, excused)) = slot.zip(pass.admission.excused.as_ref()) {
-        excused.record(pass, slot, admitted, tick)
-    } else if let Some(then) = moving::to_candidate_name(pass, slot) {
+    let record = if let Some((stored, excused)) = stored.zip(pass.admission.excused.as_ref()) {
+        excused.record(pass, stored, admitted, tick)
+    } else if let Some(then) = moving::to_candidate_name(pass, stored) {
         return then;
     } else {
-        pass.intent.prepare(slot, admitted, tick.now, &tick.random).and_then(|mut record| {
+        pass.intent.prepare(stored, admitted, tick.now, &tick.random).and_then(|mut record| {
             let rebuilt = pass.intent.terms.rebuild.as_ref().and_then(|gate| gate.sealed().ok());
             record.extension.rebuild = rebuilt.map(Box::new);
             pass.set.enlist(record)
         })
     };
-    let record = record.and_then(|record| behind_the_fence(&pass.facades).map(|()| record));
-    record.map_or_else(Then::from, |record| write(pass, slot, record.into(), tick))
+    let record = record.and_then(|record| behind_the_fence(&pass.control_tables).map(|()| record));
+    record.map_or_else(Then::from, |record| write(pass, stored, record.into(), tick))
 }
 
-pub(super) fn write(pass: &Pass, over: Option<&Slot>, prepared: Write, tick: &Tick) -> Then {
+pub(super) fn write(pass: &Pass, over: Option<&StoredRecord>, prepared: Write, tick: &Tick) -> Then {
     match over {
-        Some(slot) => Then::write(slot, prepared, After::Prepared),
+        Some(stored) => Then::write(stored, prepared, After::Prepared),
         None => Writing::begin(pass, None, prepared, None, After::Prepared, tick),
     }
 }
 
 /// PREPARED is ours, just written or found.
-pub(crate) fn prepared(pass: &mut Pass, slot: Slot, tick: &Tick) -> Then {
+pub(crate) fn prepared(pass: &mut Pass, stored: StoredRecord, tick: &Tick) -> Then {
     pass.report.converged = true;
-    if let Some(then) = pass.set.before_checking(&slot) {
+    if let Some(then) = pass.set.before_checking(&stored) {
         return then;
     }
     if pass.intent.deleted {
-        return Then::Release(slot, None);
+        return Then::Release(stored, None);
     }
     if let Some(over) = expired(&pass.intent).or_else(|| pass.intent.denied.clone()) {
-        return Then::Release(slot, Some(over));
+        return Then::Release(stored, Some(over));
     }
-    if absence::has_changed(&pass.admission, &slot.record) {
-        return Then::Release(slot, None);
+    if absence::has_changed(&pass.admission, &stored.record) {
+        return Then::Release(stored, None);
     }
-    if slot.record.extension.restores_in_place() {
-        moving::look_under(pass, &slot.record.payload.names.candidate);
+    if stored.record.extension.restores_in_place() {
+        moving::look_under(pass, &stored.record.payload.names.candidate);
     }
     if pass.intent.suspended || tick.stopping {
         return Then::HoldBack;
     }
     if !pass.set.shows_version() {
-        return QueueCheck::begin(pass, slot, None);
+        return QueueCheck::begin(pass, stored, None);
     }
-    if pass.intent.witnessed == Some((pass.intent.root, slot.version)) {
-        return QueueCheck::begin(pass, slot, None);
+    if pass.intent.witnessed == Some((pass.intent.root, stored.version)) {
+        return QueueCheck::begin(pass, stored, None);
     }
-    let show = PortCall::Witness(pass.intent.root, slot.version);
-    Stage::Witnessing(Witnessing { slot }).asks(show)
+    let show = PortCall::Witness(pass.intent.root, stored.version);
+    Stage::Witnessing(Witnessing { stored }).asks(show)
 }
 
 /// Writes the record's version into the status. No statement is sent until Kubernetes has acknowledged that (C-14).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Witnessing {
-    slot: Slot,
+    stored: StoredRecord,
 }
 
 impl Witnessing {
     pub(crate) fn resume(self, pass: &mut Pass, shown: bool) -> Then {
-        let Self { slot } = self;
+        let Self { stored } = self;
         if shown {
-            pass.intent.witnessed = Some((pass.intent.root, slot.version));
+            pass.intent.witnessed = Some((pass.intent.root, stored.version));
             pass.retries.witness_failures = 0;
-            return QueueCheck::begin(pass, slot, None);
+            return QueueCheck::begin(pass, stored, None);
         }
         let message = "the operator could not write the object's status, and sends no statement until it can";
         let finding = Rule::C14.waits(ErrorCode::CasConflict, message);
         pass.retries.witness_failures = pass.retries.witness_failures.saturating_add(1);
         if pass.retries.status_is_unwritable() {
-            return Then::Release(slot, Some(finding));
+            return Then::Release(stored, Some(finding));
         }
         finding.into()
     }
 }
 
-pub(crate) fn give_back(slot: &Slot, why: Option<Finding>, tick: &Tick) -> Then {
-    release(slot, tick.now).map_or_else(Then::halt, |record| Then::write(slot, record, After::Released(why)))
+pub(crate) fn give_back(stored: &StoredRecord, why: Option<Finding>, tick: &Tick) -> Then {
+    release(stored, tick.now)
+        .map_or_else(Then::halt, |record| Then::write(stored, record, After::Released(why)))
 }
 
 pub(crate) fn released(pass: &mut Pass, why: Option<Finding>, tick: &Tick) -> Then {

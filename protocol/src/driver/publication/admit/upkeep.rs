@@ -8,7 +8,7 @@ use crate::driver::publication::admit::owner::AskingOwner;
 use crate::driver::publication::in_set::other_set::OtherSet;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::{End, Pass, Requeue, Then, Tick};
-use crate::record::{Record, Slot};
+use crate::record::{Record, StoredRecord};
 use crate::types::finding::Finding;
 use crate::types::limits::{SET_STANDSTILL_MS, STALLED_REOBSERVE_MS};
 use crate::types::phase::Phase;
@@ -26,10 +26,15 @@ pub(crate) struct Chores {
     pub(crate) fenced: Option<Box<Record>>,
 }
 
-pub(super) fn begin(pass: &mut Pass, slot: Option<Slot>, missing: Option<&Finding>, tick: &Tick) -> Then {
-    match slot {
-        Some(slot) if slot.record.is_held_by_set() => OtherSet::begin(pass, slot, missing, tick),
-        Some(slot) => next(pass, &slot, missing, None, tick),
+pub(super) fn begin(
+    pass: &mut Pass,
+    stored: Option<StoredRecord>,
+    missing: Option<&Finding>,
+    tick: &Tick,
+) -> Then {
+    match stored {
+        Some(stored) if stored.record.is_held_by_set() => OtherSet::begin(pass, stored, missing, tick),
+        Some(stored) => next(pass, &stored, missing, None, tick),
         None => {
             pass.chores.fenced = None;
             pass.chores.idle(Requeue::Never)
@@ -40,23 +45,23 @@ pub(super) fn begin(pass: &mut Pass, slot: Option<Slot>, missing: Option<&Findin
 /// `owner_gone` is none until the record's owner has been asked for.
 pub(super) fn next(
     pass: &mut Pass,
-    slot: &Slot,
+    stored: &StoredRecord,
     missing: Option<&Finding>,
     owner_gone: Option<bool>,
     tick: &Tick,
 ) -> Then {
     let Some(upkeep) = &pass.upkeep else { return Then::halt() };
-    let record = &slot.record;
+    let record = &stored.record;
     pass.chores.fenced = has_fences(record).then(|| Box::new(record.clone()));
     if upkeep.carries_on(record) {
         let is_idle = upkeep.next_task(record, &[]).is_none_or(|(at_ms, _)| at_ms > tick.now.wall_ms);
         match owner_gone {
-            None => return AskingOwner::begin(pass, slot.clone(), tick),
+            None => return AskingOwner::begin(pass, stored.clone(), tick),
             Some(true) => {
                 pass.intent.operation = record.operation;
                 pass.intent.names.clone_from(&record.payload.names);
                 pass.intent.terms.automatic_repair = upkeep.automatic_repair;
-                return Then::Observe(slot.clone());
+                return Then::Observe(stored.clone());
             }
             Some(false) if is_idle => {
                 return Then::end(End::Succeeded, vec![], Requeue::AfterMs(OWNER_AGAIN_MS));
@@ -70,17 +75,17 @@ pub(super) fn next(
     if due_ms > tick.now.wall_ms {
         return pass.chores.idle(Requeue::AfterMs(due_ms - tick.now.wall_ms));
     }
-    let may_be_orphaned = slot.record.phase == Phase::Prepared;
+    let may_be_orphaned = stored.record.phase == Phase::Prepared;
     match (task, missing) {
-        (Task::Resume, _) => Then::Observe(slot.clone()),
+        (Task::Resume, _) => Then::Observe(stored.clone()),
         (_, Some(finding)) => finding.clone().into(),
-        _ if may_be_orphaned && owner_gone.is_none() => AskingOwner::begin(pass, slot.clone(), tick),
-        _ if !slot.record.phase.is_final() && owner_gone != Some(true) => {
-            let again_ms = if pass.is_foreign(slot) { SET_STANDSTILL_MS } else { STALLED_REOBSERVE_MS };
-            Then::end(End::Waiting, vec![held_by(slot)], Requeue::AfterMs(again_ms))
+        _ if may_be_orphaned && owner_gone.is_none() => AskingOwner::begin(pass, stored.clone(), tick),
+        _ if !stored.record.phase.is_final() && owner_gone != Some(true) => {
+            let again_ms = if pass.is_foreign(stored) { SET_STANDSTILL_MS } else { STALLED_REOBSERVE_MS };
+            Then::end(End::Waiting, vec![held_by(stored)], Requeue::AfterMs(again_ms))
         }
         _ if pass.is_forbidden() || tick.stopping => Then::HoldBack,
-        (Task::Move(generation, to), None) => Moving::begin(pass, slot, generation, to),
+        (Task::Move(generation, to), None) => Moving::begin(pass, stored, generation, to),
     }
 }
 

@@ -7,7 +7,7 @@ use crate::driver::examination::{Facts, Objection, last_check};
 use crate::driver::ports::Beside;
 use crate::driver::publication::admit::{absence, add_reply, call_for, examination};
 use crate::driver::publication::{After, Pass, PortAnswer, Stage, Then, Tick};
-use crate::record::Slot;
+use crate::record::StoredRecord;
 use crate::strategy;
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
@@ -15,84 +15,84 @@ use crate::types::rule::Rule;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum LastCheck {
     /// The reads of the check, with the answers so far.
-    Tables { slot: Slot, facts: Box<Facts> },
+    Tables { stored: StoredRecord, facts: Box<Facts> },
     /// The check holds, and the record is read once more.
-    Record { slot: Slot },
+    Record { stored: StoredRecord },
 }
 
 impl LastCheck {
     pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (self, reply) {
-            (Self::Tables { slot, mut facts }, reply) => {
+            (Self::Tables { stored, mut facts }, reply) => {
                 if add_reply(pass, &mut facts, reply) {
-                    Self::judge(pass, slot, facts)
+                    Self::judge(pass, stored, facts)
                 } else {
                     Then::halt()
                 }
             }
-            (Self::Record { slot }, PortAnswer::Record(read)) => dispatch(pass, slot, &read, tick),
+            (Self::Record { stored }, PortAnswer::Record(read)) => dispatch(pass, stored, &read, tick),
             _ => Then::halt(),
         }
     }
 
     /// Asks for the next read, or acts on the result.
-    pub(super) fn judge(pass: &mut Pass, slot: Slot, mut facts: Box<Facts>) -> Then {
-        let (examination, mut writers) = (examination(pass, Some(&slot), &facts), Vec::new());
-        let seen = slot.record.without_absent();
-        let record = seen.as_ref().unwrap_or(&slot.record);
+    pub(super) fn judge(pass: &mut Pass, stored: StoredRecord, mut facts: Box<Facts>) -> Then {
+        let (examination, mut writers) = (examination(pass, Some(&stored), &facts), Vec::new());
+        let seen = stored.record.without_absent();
+        let record = seen.as_ref().unwrap_or(&stored.record);
         let result = last_check(&examination, record, pass.set.has_committed(), &mut writers);
         pass.note_writers(writers);
         match result {
-            Ok(()) => Then::ReadRecord(Stage::LastCheck(Self::Record { slot })),
+            Ok(()) => Then::ReadRecord(Stage::LastCheck(Self::Record { stored })),
             Err(Objection::Needs(read)) => {
                 // The last writes must be the last thing that is read.
                 facts.creations = None;
                 let beside = Beside {
                     activity: pass.intent.terms.rebuild.is_none(),
-                    creations: Protected::by(&pass.intent.terms, &slot.record.generations()).is_some(),
+                    creations: Protected::by(&pass.intent.terms, &stored.record.generations()).is_some(),
                     ..Beside::default()
                 };
-                Stage::LastCheck(Self::Tables { slot, facts }).asks(call_for(read, beside))
+                Stage::LastCheck(Self::Tables { stored, facts }).asks(call_for(read, beside))
             }
             Err(Objection::Unreadable(finding)) => finding.into(),
-            Err(Objection::Changed(finding)) => Then::Release(slot, Some(finding)),
+            Err(Objection::Changed(finding)) => Then::Release(stored, Some(finding)),
             Err(Objection::ResultsOutdated(finding)) => {
                 pass.admission.audit = None;
                 pass.memory.attempt = 0;
-                Then::Release(slot, Some(finding))
+                Then::Release(stored, Some(finding))
             }
         }
     }
 }
 
-/// Every member must have read the PREPARED record that was judged.
-fn dispatch(pass: &mut Pass, slot: Slot, read: &AuthorityRead, tick: &Tick) -> Then {
+/// Every replica must have read the PREPARED record that was judged.
+fn dispatch(pass: &mut Pass, stored: StoredRecord, read: &AuthorityRead, tick: &Tick) -> Then {
     let found = match pass.judge(read, tick) {
         Ok(found) => found,
         Err(finding) => return finding.into(),
     };
-    if let Some(finding) = absence::unexcused(pass, found.slot.as_ref(), read, found.missing) {
+    if let Some(finding) = absence::unexcused(pass, found.stored.as_ref(), read, found.missing) {
         return finding.into();
     }
     // D-1, D-2: an endpoint that reaches a stranger would observe drift after the dispatch, or send it there.
-    let bound = &slot.record.cluster();
+    let bound = &stored.record.cluster();
     let stranger = read.rows.iter().any(|(server, _)| bound.by_uuid(server).is_none());
-    if stranger || read.rows.len() + read.failures.len() != bound.members.len() {
+    if stranger || read.rows.len() + read.failures.len() != bound.replicas.len() {
         let message = "members: the endpoints reach other servers than the cluster's replicas; list one URL for each replica";
         return Rule::D1.blocks(ErrorCode::IncompleteInventory, message).into();
     }
-    if found.slot.as_ref() != Some(&slot) {
+    if found.stored.as_ref() != Some(&stored) {
         let message = "another reconcile changed the Keeper record first; retrying";
         return Rule::D1.waits(ErrorCode::CasConflict, message).into();
     }
-    if absence::has_changed(&pass.admission, &slot.record) {
-        return Then::Release(slot, None);
+    if absence::has_changed(&pass.admission, &stored.record) {
+        return Then::Release(stored, None);
     }
-    if let Err(finding) = bound_to(bound, &pass.facades) {
+    if let Err(finding) = bound_to(bound, &pass.control_tables) {
         return match finding.code {
-            // Another cluster's, or other members': what PREPARED bound no longer holds.
+            // Another cluster's, or other replicas': what PREPARED bound no longer holds.
             ErrorCode::AuthorityConflict | ErrorCode::IncompleteInventory => {
-                Then::Release(slot, Some(finding))
+                Then::Release(stored, Some(finding))
             }
             _ => finding.into(),
         };
@@ -100,6 +100,6 @@ fn dispatch(pass: &mut Pass, slot: Slot, read: &AuthorityRead, tick: &Tick) -> T
     if tick.stopping {
         return Then::HoldBack;
     }
-    let next = strategy::begin(&slot.record, pass.intent.deadlines, tick.now, &tick.random);
-    Then::write(&slot, next, After::Dispatch)
+    let next = strategy::begin(&stored.record, pass.intent.deadlines, tick.now, &tick.random);
+    Then::write(&stored, next, After::Dispatch)
 }

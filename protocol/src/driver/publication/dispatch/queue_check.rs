@@ -7,7 +7,7 @@ use crate::observation::database::DatabaseAnswer;
 use crate::observation::failure::ReadFailure;
 use crate::observation::queue::{QueueDoubt, QueueView};
 use crate::observation::unread::read_failure;
-use crate::record::{Record, Slot};
+use crate::record::{Record, StoredRecord};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, CorrelationToken, Random};
@@ -20,26 +20,26 @@ const UNPARSABLE_ENTRY: &str = "SELECT from system.distributed_ddl_queue as the 
 /// Runs the scan that would follow the dispatch.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct QueueCheck {
-    slot: Slot,
+    stored: StoredRecord,
     /// The record to write next. Without it the last check follows.
     cleanup: Option<Box<Record>>,
 }
 
 impl QueueCheck {
-    pub(crate) fn begin(pass: &Pass, slot: Slot, cleanup: Option<Box<Record>>) -> Then {
+    pub(crate) fn begin(pass: &Pass, stored: StoredRecord, cleanup: Option<Box<Record>>) -> Then {
         // Epochs start at 1, so no statement has this token.
         let unused = CorrelationToken::draw(pass.intent.operation, Action::Publish, 0, &Random([0; 32]));
-        Stage::QueueCheck(Self { slot, cleanup }).asks(pass.scan(vec![unused]))
+        Stage::QueueCheck(Self { stored, cleanup }).asks(pass.scan(vec![unused]))
     }
 
     /// A scan costs thousands of Keeper requests, so it is not repeated if this observation has made one.
-    pub(crate) fn before_cleanup(pass: &Pass, slot: Slot, next: Record, tick: &Tick) -> Then {
+    pub(crate) fn before_cleanup(pass: &Pass, stored: StoredRecord, next: Record, tick: &Tick) -> Then {
         let scanned =
             pass.report.queues.values().any(|view| *view != QueueView::Unknown(QueueDoubt::Unreadable));
         if scanned {
-            return dispatch_cleanup(&slot, next, tick);
+            return dispatch_cleanup(&stored, next, tick);
         }
-        Self::begin(pass, slot, Some(Box::new(next)))
+        Self::begin(pass, stored, Some(Box::new(next)))
     }
 
     pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
@@ -48,18 +48,18 @@ impl QueueCheck {
         {
             return then;
         }
-        let Some(rows) = queue_rows(&self.slot.record, reply) else { return Then::halt() };
+        let Some(rows) = queue_rows(&self.stored.record, reply) else { return Then::halt() };
         match (rows, self.cleanup) {
-            (Err(failure), _) => queue_unreadable(&self.slot.record, failure).into(),
-            (_, Some(next)) => dispatch_cleanup(&self.slot, *next, tick),
-            (_, None) => LastCheck::judge(pass, self.slot, Box::default()),
+            (Err(failure), _) => queue_unreadable(&self.stored.record, failure).into(),
+            (_, Some(next)) => dispatch_cleanup(&self.stored, *next, tick),
+            (_, None) => LastCheck::judge(pass, self.stored, Box::default()),
         }
     }
 
     /// Every replica must follow the recorded log of a `Replicated` database before a statement goes into it (D-1).
     fn against_log(&self, pass: &Pass, answer: &DatabaseAnswer) -> Option<Then> {
-        let inventory = &self.slot.record.payload.inventory;
-        let give_back = |why| Some(Then::Release(self.slot.clone(), Some(why)));
+        let inventory = &self.stored.record.payload.inventory;
+        let give_back = |why| Some(Then::Release(self.stored.clone(), Some(why)));
         if self.cleanup.is_none() && answer.has_other_servers(inventory) {
             let message = "members: a replica's server was replaced after the publication was admitted";
             return give_back(Rule::D1.waits(ErrorCode::IdentityDrift, message));
@@ -72,8 +72,8 @@ impl QueueCheck {
     }
 }
 
-pub(super) fn dispatch_cleanup(slot: &Slot, next: Record, tick: &Tick) -> Then {
-    if tick.stopping { Then::HoldBack } else { Then::write(slot, next, After::Dispatch) }
+pub(super) fn dispatch_cleanup(stored: &StoredRecord, next: Record, tick: &Tick) -> Then {
+    if tick.stopping { Then::HoldBack } else { Then::write(stored, next, After::Dispatch) }
 }
 
 pub(super) fn queue_unreadable(record: &Record, failure: ReadFailure) -> Finding {

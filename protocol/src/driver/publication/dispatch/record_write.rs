@@ -10,7 +10,7 @@ use crate::driver::publication::outcome::requeue::cleanup_pause;
 use crate::driver::publication::repair::why_abandoned;
 use crate::driver::publication::{End, Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::receipt::Look;
-use crate::record::Slot;
+use crate::record::StoredRecord;
 use crate::sql::parse::Statement;
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
@@ -22,7 +22,7 @@ use crate::types::phase::{Actor, Edge, Phase, edge};
 pub(crate) enum After {
     /// PREPARED was written.
     Prepared,
-    /// a move took the slot.
+    /// a move took the record.
     Moving,
     /// A dispatching CAS: send.
     Dispatch,
@@ -43,7 +43,7 @@ pub(crate) enum After {
 /// A write that a stage asks for.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Update {
-    pub(crate) from: Slot,
+    pub(crate) from: StoredRecord,
     pub(crate) write: Write,
     pub(crate) after: After,
 }
@@ -101,7 +101,7 @@ impl Writing {
     /// The caller has judged the transition.
     pub(crate) fn begin(
         pass: &Pass,
-        from: Option<&Slot>,
+        from: Option<&StoredRecord>,
         write: impl Into<Write>,
         statement: Option<Statement>,
         after: After,
@@ -117,7 +117,7 @@ impl Writing {
             PortAnswer::Mutated(answer) if !self.is_acknowledged => {
                 let Err(why) = answer.acknowledged() else { return self.read_back() };
                 if self.after == After::Prepared && why == Unverified::Unknown {
-                    let over = pass.seen_slot.as_ref().map(|slot| slot.version);
+                    let over = pass.seen_record.as_ref().map(|stored| stored.version);
                     pass.retries.unanswered_prepare = Some((over, Box::new(self.cas.write())));
                 }
                 Err(why)
@@ -139,45 +139,45 @@ impl Writing {
     }
 }
 
-fn written(pass: &mut Pass, Verified { slot, permit, local }: Verified, after: After, tick: &Tick) -> Then {
-    let phase = slot.record.phase;
-    pass.repair.note(pass.extension.repair.as_deref(), &slot.record);
-    pass.note_written(&slot);
-    if slot.record.is_move() {
+fn written(pass: &mut Pass, Verified { stored, permit, local }: Verified, after: After, tick: &Tick) -> Then {
+    let phase = stored.record.phase;
+    pass.repair.note(pass.extension.repair.as_deref(), &stored.record);
+    pass.note_written(&stored);
+    if stored.record.is_move() {
         pass.move_writes += 1;
     } else {
         pass.report.passed.push(phase);
-        pass.report.history.push(Look::written(tick.now.wall_ms, slot.version, phase, pass.report.class));
+        pass.report.history.push(Look::written(tick.now.wall_ms, stored.version, phase, pass.report.class));
     }
     // From here on the record tells what they were.
     pass.report.target = None;
     pass.report.candidate = None;
     match (after, permit) {
-        (After::Prepared, None) => Then::Prepared(slot),
-        (After::Dispatch, Some(permit)) => Sending::queued(pass, slot, permit),
-        (After::Local, None) => Sending::local(slot, local),
-        (After::Moving | After::Stored, None) if slot.record.is_move() && phase.is_final() => {
+        (After::Prepared, None) => Then::Prepared(stored),
+        (After::Dispatch, Some(permit)) => Sending::queued(pass, stored, permit),
+        (After::Local, None) => Sending::local(stored, local),
+        (After::Moving | After::Stored, None) if stored.record.is_move() && phase.is_final() => {
             moving::start_over(pass)
         }
         (After::Stored, None) if phase.is_final() => Then::done(End::Succeeded),
         (After::Stored, None) => {
             let goes_on = pass.report.class == Some(Classification::Cleanup);
-            match cleanup_pause(&slot.record, &pass.report.states, 0).filter(|_| goes_on) {
+            match cleanup_pause(&stored.record, &pass.report.states, 0).filter(|_| goes_on) {
                 Some((finding, pause)) => {
-                    pass.remember(&slot, tick);
+                    pass.remember(&stored, tick);
                     Then::end(End::Waiting, vec![finding], pause)
                 }
                 None => Then::again(),
             }
         }
-        (After::Repaired, None) if phase.is_final() => Then::fail(vec![why_abandoned(&slot.record)]),
-        (After::Moving | After::Repaired, None) => Then::Observe(slot),
+        (After::Repaired, None) if phase.is_final() => Then::fail(vec![why_abandoned(&stored.record)]),
+        (After::Moving | After::Repaired, None) => Then::Observe(stored),
         (After::Refused, None) => {
             let refusal = pass.retries.refused.take().map(|(_, finding)| finding);
             pass.retries.pause_after_refusal(refusal)
         }
         // the next pass takes the table away from the candidate name, and only then ends the rollback.
-        (After::Released(_), None) if pass.gives_up() && moving::staged(pass, &slot).is_some() => {
+        (After::Released(_), None) if pass.gives_up() && moving::staged(pass, &stored).is_some() => {
             Then::again()
         }
         (After::Released(why), None) => prepare::released(pass, why, tick),

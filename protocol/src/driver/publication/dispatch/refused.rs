@@ -11,11 +11,11 @@ use crate::driver::publication::{
     After, End, Pass, PortAnswer, PortCall, Requeue, Retries, Stage, Then, Tick,
 };
 use crate::observation::queue::{QueueDoubt, QueueView};
-use crate::record::{Record, Slot};
+use crate::record::{Record, StoredRecord};
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision, Evidence};
 use crate::strategy::exchange::classify::{Cause, Classification};
-use crate::strategy::exchange::replica::MemberState;
+use crate::strategy::exchange::replica::ReplicaState;
 use crate::types::finding::{Finding, Severity};
 use crate::types::phase::Phase;
 
@@ -26,12 +26,12 @@ const PAUSE_MAX_MS: u64 = 60_000;
 /// Asks the initiator for the statement's entry before the dispatch is taken back.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct RefusalCheck {
-    slot: Slot,
+    stored: StoredRecord,
     next: Box<Record>,
 }
 
 impl RefusalCheck {
-    pub(crate) fn begin(pass: &mut Pass, slot: Slot, next: Record) -> Then {
+    pub(crate) fn begin(pass: &mut Pass, stored: StoredRecord, next: Record) -> Then {
         let Some((refusal, _)) = &pass.retries.refused else { return Then::halt() };
         // Keeper shows a session its own writes, so only the initiator is sure to see an entry that it created.
         let (tokens, server) = (vec![refusal.token.clone()], Some(refusal.server.clone()));
@@ -44,20 +44,20 @@ impl RefusalCheck {
             return pass.retries.pause_after_refusal(None);
         }
         let scan = PortCall::Scan { cluster: pass.intent.names.cluster.clone(), tokens, server };
-        Stage::RefusalCheck(Self { slot, next: Box::new(next) }).asks(scan)
+        Stage::RefusalCheck(Self { stored, next: Box::new(next) }).asks(scan)
     }
 
     pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
-        let Self { slot, next } = self;
-        let Some(rows) = queue_rows(&slot.record, reply) else { return Then::halt() };
+        let Self { stored, next } = self;
+        let Some(rows) = queue_rows(&stored.record, reply) else { return Then::halt() };
         match rows {
-            Err(failure) => queue_unreadable(&slot.record, failure).into(),
+            Err(failure) => queue_unreadable(&stored.record, failure).into(),
             Ok(rows) if !rows.is_empty() => {
                 pass.retries.refused = None;
-                Then::Observe(slot)
+                Then::Observe(stored)
             }
-            _ if next.phase == Phase::Released => Then::write(&slot, *next, After::Refused),
-            _ => dispatch_cleanup(&slot, *next, tick),
+            _ if next.phase == Phase::Released => Then::write(&stored, *next, After::Refused),
+            _ => dispatch_cleanup(&stored, *next, tick),
         }
     }
 }
@@ -66,32 +66,32 @@ impl Retries {
     /// The record that takes the refused dispatch back, if queue and tables agree that the statement never ran.
     pub(crate) fn without_refused(
         &mut self,
-        slot: &Slot,
+        stored: &StoredRecord,
         class: Classification,
         evidence: &Evidence,
         allowance: Allowance,
         tick: &Tick,
     ) -> Option<Record> {
         self.refused.as_ref()?;
-        if slot.record.phase == Phase::Dispatching {
-            if evidence.states.values().any(MemberState::is_published) {
+        if stored.record.phase == Phase::Dispatching {
+            if evidence.states.values().any(ReplicaState::is_published) {
                 self.refused = None;
                 return None;
             }
             let unseen = class == Classification::OutcomeUnknown(Cause::Queue(QueueDoubt::NotFound));
-            let unchanged = evidence.states.values().all(|state| *state == MemberState::Pending);
-            return release(slot, tick.now).filter(|_| unseen && unchanged);
+            let unchanged = evidence.states.values().all(|state| *state == ReplicaState::Pending);
+            return release(stored, tick.now).filter(|_| unseen && unchanged);
         }
-        if evidence.queues.get(&slot.record.epoch) != Some(&QueueView::Unknown(QueueDoubt::NotFound)) {
+        if evidence.queues.get(&stored.record.epoch) != Some(&QueueView::Unknown(QueueDoubt::NotFound)) {
             return None;
         }
-        let mut before = slot.record.clone();
+        let mut before = stored.record.clone();
         before.payload.dispatches.pop()?;
         before.epoch -= 1;
         // Both were true of the previous statement, or did not matter, when the refused one was dispatched.
         let allowance = Allowance { visibility_over: true, retry_failed_drop: true, ..allowance };
         match strategy::step(&before, evidence, allowance, tick.now, &tick.random).decision {
-            Decision::Dispatch(next) if next.phase == slot.record.phase => Some(*next),
+            Decision::Dispatch(next) if next.phase == stored.record.phase => Some(*next),
             _ => None,
         }
     }

@@ -13,7 +13,7 @@ use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::{
     After, BACKOFF_DOUBLINGS_MAX, Driver, End, Pass, PortCall, Report, Requeue, Stage, Then, Tick,
 };
-use crate::record::{Direction, Membership, Orderer, Record, SetEnding, Slot, VerdictNote};
+use crate::record::{Direction, Membership, Orderer, Record, SetEnding, StoredRecord, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::strategy::repair;
 use crate::types::canonical::Digest;
@@ -72,7 +72,7 @@ pub(crate) struct InSet {
     /// What the record will say of the set, and all of the set's tables.
     joins: Option<Box<(Membership, Vec<TableName>)>>,
     /// The record as it was last read or written.
-    pub(crate) known: Option<Box<Slot>>,
+    pub(crate) known: Option<Box<StoredRecord>>,
     /// The pass over the set is ending.
     dismissed: bool,
     /// A driver that ran alone has found work for a coordinator.
@@ -104,13 +104,13 @@ impl InSet {
         }
     }
 
-    pub(crate) fn note(&mut self, slot: Option<&Slot>) {
+    pub(crate) fn note(&mut self, stored: Option<&StoredRecord>) {
         if self.is_member() {
-            self.known = slot.cloned().map(Box::new);
+            self.known = stored.cloned().map(Box::new);
         }
     }
 
-    /// Adds the membership to the record that takes the slot.
+    /// Adds the membership to what the operation writes when it takes the record.
     pub(crate) fn enlist(&self, mut record: Record) -> Result<Record, Finding> {
         let Some((membership, tables)) = self.joins.as_deref() else { return Ok(record) };
         if membership.guest {
@@ -122,9 +122,9 @@ impl InSet {
         Ok(record)
     }
 
-    pub(crate) fn before_checking(&self, slot: &Slot) -> Option<Then> {
-        let waits = slot.record.extension.set.is_some() && !self.open.contains(&Gate::Taken);
-        waits.then(|| Stopped::at(Gate::Taken, Pending::Check(slot.clone())))
+    pub(crate) fn before_checking(&self, stored: &StoredRecord) -> Option<Then> {
+        let waits = stored.record.extension.set.is_some() && !self.open.contains(&Gate::Taken);
+        waits.then(|| Stopped::at(Gate::Taken, Pending::Check(stored.clone())))
     }
 }
 
@@ -139,8 +139,8 @@ pub(crate) struct Stopped {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[allow(clippy::large_enum_variant, reason = "a driver has one at most")]
 enum Pending {
-    Take(Option<Slot>, Admitted),
-    Check(Slot),
+    Take(Option<StoredRecord>, Admitted),
+    Check(StoredRecord),
     Write(Update),
 }
 
@@ -156,8 +156,8 @@ impl Stopped {
                 keep_receipt(&update.from, &update.write.record, tick)
             }
             _ if set.dismissed => Then::done(End::Waiting),
-            Pending::Take(slot, admitted) => Then::Take(slot, admitted),
-            Pending::Check(slot) => Then::Prepared(slot),
+            Pending::Take(stored, admitted) => Then::Take(stored, admitted),
+            Pending::Check(stored) => Then::Prepared(stored),
             Pending::Write(update) => Then::Write(update),
         }
     }
@@ -194,21 +194,21 @@ impl Driver {
 
     /// The set has committed with this driver's record.
     pub(crate) fn committed(&mut self) {
-        if let Some(slot) = &self.pass.set.known {
-            self.pass.set.stage = SetStage::Committed(slot.record.fence_digest(), None);
+        if let Some(stored) = &self.pass.set.known {
+            self.pass.set.stage = SetStage::Committed(stored.record.fence_digest(), None);
             self.pass.intent.terms.automatic_repair = true;
         }
     }
 
     /// The coordinator has stored a decision in the version that this driver is about to replace.
-    pub(crate) fn decided(&mut self, slot: &Slot) {
+    pub(crate) fn decided(&mut self, stored: &StoredRecord) {
         if let Stage::Stopped(stopped) = &mut self.stage
             && let Pending::Write(update) = &mut stopped.pending
-            && update.from.version + 1 == slot.version
+            && update.from.version + 1 == stored.version
         {
-            update.from = slot.clone();
-            update.write.record.extension.set.clone_from(&slot.record.extension.set);
-            self.pass.note_written(slot);
+            update.from = stored.clone();
+            update.write.record.extension.set.clone_from(&stored.record.extension.set);
+            self.pass.note_written(stored);
         }
     }
 }
@@ -216,43 +216,44 @@ impl Driver {
 /// None if the driver goes on as it would alone.
 pub(crate) fn after_first_read(
     pass: &mut Pass,
-    slot: Option<&Slot>,
+    stored: Option<&StoredRecord>,
     missing: Option<&Finding>,
     tick: &Tick,
 ) -> Option<Then> {
-    let own = slot
-        .filter(|slot| slot.record.operation == pass.intent.operation && slot.record.extension.set.is_some());
+    let own = stored.filter(|stored| {
+        stored.record.operation == pass.intent.operation && stored.record.extension.set.is_some()
+    });
     match (&pass.set.stage, own) {
-        (SetStage::Committed(fence, _), Some(slot))
-            if slot.record.fence_digest() == *fence && !slot.record.phase.is_final() =>
+        (SetStage::Committed(fence, _), Some(stored))
+            if stored.record.fence_digest() == *fence && !stored.record.phase.is_final() =>
         {
-            order_revert(slot, pass.set.revert()?, tick)
+            order_revert(stored, pass.set.revert()?, tick)
         }
         (SetStage::Committed(..), _) => Some(Then::again()),
         (SetStage::Alone, Some(_)) => Some(leave_to_set(pass)),
         // Another process is working on the same set.
-        (SetStage::Joining { .. }, Some(slot)) if !slot.record.phase.is_final() => {
-            Some(OtherSet::begin(pass, slot.clone(), missing, tick))
+        (SetStage::Joining { .. }, Some(stored)) if !stored.record.phase.is_final() => {
+            Some(OtherSet::begin(pass, stored.clone(), missing, tick))
         }
         _ => None,
     }
 }
 
 /// S-4, Q-1: stores the set's direction in this table's record, unless it is there. The repair does the rest.
-fn order_revert(slot: &Slot, verdict: &VerdictNote, tick: &Tick) -> Option<Then> {
+fn order_revert(stored: &StoredRecord, verdict: &VerdictNote, tick: &Tick) -> Option<Then> {
     // T-5: partitions go back by their own strategy.
-    let is_partial = slot.record.is_partial() && slot.record.phase.is_dispatched();
-    if is_partial || repair::is_ordered_by_set(&slot.record) {
+    let is_partial = stored.record.is_partial() && stored.record.phase.is_dispatched();
+    if is_partial || repair::is_ordered_by_set(&stored.record) {
         return None;
     }
     let (direction, seed) = (Direction::Revert, verdict.evidence);
-    Some(match repair::order(&slot.record, direction, Orderer::Set, seed, tick.now) {
+    Some(match repair::order(&stored.record, direction, Orderer::Set, seed, tick.now) {
         Ok(mut record) => {
             record.note_once(verdict, tick.now.wall_ms);
-            Then::write(slot, record, After::Repaired)
+            Then::write(stored, record, After::Repaired)
         }
         // C-12 has taken the dispatch back since the coordinator's read.
-        Err(_) if slot.record.phase == Phase::Prepared => Then::again(),
+        Err(_) if stored.record.phase == Phase::Prepared => Then::again(),
         Err(why) => {
             let message = format!("{}; end this table with a Committed or NotApplied verdict", why.message);
             Rule::S4.blocks(ErrorCode::OutcomeUnknown, message).into()
@@ -267,12 +268,16 @@ pub(super) fn leave_to_set(pass: &mut Pass) -> Then {
 }
 
 /// S-1: the table has passed admission and its checks.
-pub(crate) fn before_taking(pass: &mut Pass, slot: Option<&Slot>, bound: &Admitted) -> Option<Then> {
+pub(crate) fn before_taking(
+    pass: &mut Pass,
+    stored: Option<&StoredRecord>,
+    bound: &Admitted,
+) -> Option<Then> {
     if pass.set.stage == SetStage::Alone {
         return (!pass.guests().is_empty()).then(|| leave_to_set(pass));
     }
     let gate = if pass.admission.final_name.is_some() { Gate::Staging } else { Gate::Admitted };
-    (!pass.set.open.contains(&gate)).then(|| Stopped::at(gate, Pending::Take(slot.cloned(), bound.clone())))
+    (!pass.set.open.contains(&gate)).then(|| Stopped::at(gate, Pending::Take(stored.cloned(), bound.clone())))
 }
 
 /// Every write of a driver's own record comes through here. None = it is made as it is.
@@ -290,7 +295,7 @@ pub(crate) fn before_writing(pass: &mut Pass, update: &Update, tick: &Tick) -> O
 }
 
 /// S-2: in place of a release. Before the commit, the coordinator aborts when this driver has ended.
-fn keep_held(pass: &mut Pass, from: &Slot, after: After, tick: &Tick) -> Then {
+fn keep_held(pass: &mut Pass, from: &StoredRecord, after: After, tick: &Tick) -> Then {
     match after {
         // C-12, N-6: the statement is known not to have been sent, so the table waits for a new dispatch.
         after if from.record.phase == Phase::Dispatching => {
@@ -309,7 +314,7 @@ fn keep_held(pass: &mut Pass, from: &Slot, after: After, tick: &Tick) -> Then {
 }
 
 /// D-6: the queue result would have been stored with the first step of the cleanup, which may now be days away.
-fn keep_receipt(from: &Slot, next: &Record, tick: &Tick) -> Then {
+fn keep_receipt(from: &StoredRecord, next: &Record, tick: &Tick) -> Then {
     let published =
         next.payload.dispatches.first().filter(|first| first.is_accounted() && !next.is_partial());
     let Some(published) = published.filter(|known| from.record.last_dispatch() != Some(known)) else {

@@ -8,7 +8,7 @@ use crate::driver::publication::{
     After, End, Pass, PortAnswer, PortCall, Requeue, Retries, Stage, Then, Tick, record_read,
 };
 use crate::driver::standing::{Change, Clearing, Standing, View, clearing, is_set_back, standing};
-use crate::record::Slot;
+use crate::record::StoredRecord;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -40,35 +40,40 @@ pub struct Met {
 /// Finds out whether this record, which a set holds, can be freed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum OtherSet {
-    ReadingFirst(Slot),
-    AskingOwner(Slot),
+    ReadingFirst(StoredRecord),
+    AskingOwner(StoredRecord),
 }
 
 impl OtherSet {
     /// C-11 does not apply: only the set's first record tells whether this one may be freed.
-    pub(crate) fn begin(pass: &mut Pass, slot: Slot, missing: Option<&Finding>, tick: &Tick) -> Then {
+    pub(crate) fn begin(
+        pass: &mut Pass,
+        stored: StoredRecord,
+        missing: Option<&Finding>,
+        tick: &Tick,
+    ) -> Then {
         if missing.is_some() || pass.met.writes >= WRITES_PER_PASS_MAX {
-            return wait(pass, &slot);
+            return wait(pass, &stored);
         }
-        let Some(first) = slot.record.extension.set.as_ref().and_then(|set| set.first.as_ref()) else {
-            let first = slot.clone();
-            return judge_set(pass, slot, Some(&first), tick);
+        let Some(first) = stored.record.extension.set.as_ref().and_then(|set| set.first.as_ref()) else {
+            let first = stored.clone();
+            return judge_set(pass, stored, Some(&first), tick);
         };
         let TableName { database, table } = &first.target;
         let key = target_key(pass.intent.root, &pass.intent.names.cluster, database, table);
-        Stage::OtherSet(Self::ReadingFirst(slot)).asks(PortCall::ReadRecord(key.to_string()))
+        Stage::OtherSet(Self::ReadingFirst(stored)).asks(PortCall::ReadRecord(key.to_string()))
     }
 
     pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (self, reply) {
-            (Self::ReadingFirst(slot), PortAnswer::Record(read)) => {
+            (Self::ReadingFirst(stored), PortAnswer::Record(read)) => {
                 let reader = Intent { witnessed: None, ..pass.intent.clone() };
                 match record_read::read_record(&reader, &read, 0) {
-                    Ok(found) => judge_set(pass, slot, found.slot.as_ref(), tick),
-                    Err(_) => wait(pass, &slot),
+                    Ok(found) => judge_set(pass, stored, found.stored.as_ref(), tick),
+                    Err(_) => wait(pass, &stored),
                 }
             }
-            (Self::AskingOwner(slot), PortAnswer::OwnerGone(Some(false))) => wait(pass, &slot),
+            (Self::AskingOwner(stored), PortAnswer::OwnerGone(Some(false))) => wait(pass, &stored),
             (Self::AskingOwner(_), PortAnswer::OwnerGone(_)) => gates::leave_to_set(pass),
             _ => Then::halt(),
         }
@@ -84,56 +89,56 @@ impl OtherSet {
     }
 }
 
-fn judge_set(pass: &mut Pass, slot: Slot, first: Option<&Slot>, tick: &Tick) -> Then {
+fn judge_set(pass: &mut Pass, stored: StoredRecord, first: Option<&StoredRecord>, tick: &Tick) -> Then {
     let first_view = first.map(View::of);
-    let view = View::of(&slot);
+    let view = View::of(&stored);
     let stood_still = first.is_some_and(|first| has_stood_still(&mut pass.retries, first, tick));
     let is_committed = matches!(standing(&view, first_view.as_ref()), Standing::Committed(_));
     match (clearing(&view, first_view.as_ref(), stood_still), first) {
-        (Some(Clearing::Release), _) => clear(pass, &slot, false, tick),
+        (Some(Clearing::Release), _) => clear(pass, &stored, false, tick),
         (Some(Clearing::Abort), Some(first)) => clear(pass, first, true, tick),
-        _ if is_committed && pass.upkeep.is_some() => carry_set(pass, slot, tick),
+        _ if is_committed && pass.upkeep.is_some() => carry_set(pass, stored, tick),
         _ if pass.upkeep.is_none() && is_set_back(&view, first_view.as_ref()) => {
-            pass.met.waited_for = Some(slot.record.target());
+            pass.met.waited_for = Some(stored.record.target());
             ownership::wait_for(pass, Rule::S5.waits(ErrorCode::AuthorityConflict, SET_BACK))
         }
-        _ => wait(pass, &slot),
+        _ => wait(pass, &stored),
     }
 }
 
 /// By this process's monotonic clock, from its first read of the attempt (S-3).
-fn has_stood_still(retries: &mut Retries, first: &Slot, tick: &Tick) -> bool {
+fn has_stood_still(retries: &mut Retries, first: &StoredRecord, tick: &Tick) -> bool {
     let (attempt, now) = (first.record.fence, tick.now.boot_ms);
     retries.watched.take_if(|(watched, _)| *watched != attempt);
     let (_, since) = *retries.watched.get_or_insert((attempt, now));
     now.saturating_sub(since) >= SET_STANDSTILL_MS
 }
 
-fn clear(pass: &mut Pass, slot: &Slot, aborts: bool, tick: &Tick) -> Then {
+fn clear(pass: &mut Pass, stored: &StoredRecord, aborts: bool, tick: &Tick) -> Then {
     pass.met.writes += 1;
     pass.move_writes += 1;
-    let released = Change::Release.apply(slot, tick.now);
-    Writing::begin(pass, Some(slot), released, None, After::Cleared { aborts }, tick)
+    let released = Change::Release.apply(stored, tick.now);
+    Writing::begin(pass, Some(stored), released, None, After::Cleared { aborts }, tick)
 }
 
 /// The upkeep leaves a committed set to its object for as long as that exists, or makes progress (S-4).
-fn carry_set(pass: &mut Pass, slot: Slot, tick: &Tick) -> Then {
-    let payload = &slot.record.payload;
+fn carry_set(pass: &mut Pass, stored: StoredRecord, tick: &Tick) -> Then {
+    let payload = &stored.record.payload;
     if tick.now.wall_ms < payload.updated_ms.saturating_add(SET_STANDSTILL_MS) {
-        return wait(pass, &slot);
+        return wait(pass, &stored);
     }
     // An object may end before it has freed its guests, because it learns of them only from its own records.
-    if slot.record.is_guest() || payload.owner.kube_uid != pass.intent.owner.kube_uid {
+    if stored.record.is_guest() || payload.owner.kube_uid != pass.intent.owner.kube_uid {
         return gates::leave_to_set(pass);
     }
     let ask = PortCall::OwnerGone(payload.owner.clone());
-    Stage::OtherSet(OtherSet::AskingOwner(slot)).asks(ask)
+    Stage::OtherSet(OtherSet::AskingOwner(stored)).asks(ask)
 }
 
-fn wait(pass: &mut Pass, slot: &Slot) -> Then {
+fn wait(pass: &mut Pass, stored: &StoredRecord) -> Then {
     if pass.upkeep.is_some() {
         return Then::end(End::Succeeded, vec![], Requeue::AfterMs(SET_STANDSTILL_MS));
     }
-    pass.met.waited_for = Some(slot.record.target());
-    ownership::wait_for_holder(pass, slot)
+    pass.met.waited_for = Some(stored.record.target());
+    ownership::wait_for_holder(pass, stored)
 }

@@ -7,7 +7,7 @@ use crate::observation::failure::ReadFailure;
 use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
 use crate::record::Record;
 use crate::strategy::decision::Evidence;
-use crate::strategy::exchange::replica::{Drift, MemberState};
+use crate::strategy::exchange::replica::{Drift, ReplicaState};
 use crate::types::finding::Finding;
 
 /// Turns a read of the DDL queue into a read of the log, if the record says that its database has one.
@@ -37,7 +37,7 @@ pub(super) fn weigh(pass: &mut Pass, record: &Record, evidence: &mut Evidence) -
     let Some(answer) = pass.observed.database.take() else { return Vec::new() };
     let (subject, inventory) = (pass.subject(), &record.payload.inventory);
     for (_, state) in evidence.states.iter_mut().filter(|(server, _)| answer.may_be_recovering(server)) {
-        *state = MemberState::Unobserved;
+        *state = ReplicaState::Unobserved;
     }
     let changed = answer.differences(&subject, inventory).into_iter().next();
     evidence.drift = evidence.drift.take().or(changed.map(|finding| Drift(finding.message)));

@@ -4,7 +4,7 @@ use crate::observation::queue::{HostResult, QueueDoubt, QueueView};
 use crate::record::Record;
 use crate::strategy::decision::Evidence;
 use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
-use crate::strategy::exchange::replica::MemberState;
+use crate::strategy::exchange::replica::ReplicaState;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, ServerUuid};
 use crate::types::rule::Rule;
@@ -27,9 +27,9 @@ pub(crate) fn explain(record: &Record, class: Classification, evidence: &Evidenc
     };
     let mut replicas = Vec::new();
     let mut codes = Vec::new();
-    for member in &record.payload.inventory.members {
-        let state = evidence.states.get(&member.server_uuid).unwrap_or(&MemberState::Unobserved);
-        let result = match last_statement(record, evidence, &member.server_uuid) {
+    for replica in &record.payload.inventory.replicas {
+        let state = evidence.states.get(&replica.server_uuid).unwrap_or(&ReplicaState::Unobserved);
+        let result = match last_statement(record, evidence, &replica.server_uuid) {
             Some(StatementResult::Code(code)) => {
                 codes.push(code);
                 format!(" ({statement}code {code})")
@@ -37,7 +37,7 @@ pub(crate) fn explain(record: &Record, class: Classification, evidence: &Evidenc
             Some(StatementResult::Unfinished) => format!(" ({statement}statement unfinished)"),
             None => String::new(),
         };
-        replicas.push(format!("{} {}{result}", record.payload.inventory.name_of(member), describe(state)));
+        replicas.push(format!("{} {}{result}", record.payload.inventory.name_of(replica), describe(state)));
     }
     let parts: Vec<String> = (summary(class).map(str::to_owned).into_iter())
         .chain([replicas.join(", ")])
@@ -81,9 +81,9 @@ fn doubt(cause: Cause) -> Option<&'static str> {
     })
 }
 
-fn describe(state: &MemberState) -> String {
+fn describe(state: &ReplicaState) -> String {
     match state {
-        MemberState::Unknown(mismatch) => format!("Unknown ({}: {:?})", mismatch.name, mismatch.found),
+        ReplicaState::Unknown(mismatch) => format!("Unknown ({}: {:?})", mismatch.name, mismatch.found),
         other => other.as_str().to_owned(),
     }
 }

@@ -18,9 +18,9 @@ use crate::driver::publication::dispatch::refused::RefusalCheck;
 use crate::driver::publication::outcome::requeue::cleanup_pause;
 use crate::driver::publication::repair::{Repairing, skips_cleanup_wait, why_abandoned};
 use crate::observation::database::DatabaseAnswer;
-use crate::observation::members::MembersAnswer;
 use crate::observation::queue::{QueueDoubt, QueueView};
-use crate::record::{Record, Slot};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Record, StoredRecord};
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision};
 use crate::strategy::exchange::classify::{Cause, Classification};
@@ -41,7 +41,7 @@ pub(crate) struct Observed {
     /// When the last one began (monotonic).
     looked_at: u64,
     torn_reads: TornReads,
-    /// A `Replicated` database is read first, and judged with the members (P-6).
+    /// A `Replicated` database is read first, and judged with the replicas (P-6).
     database: Option<Box<DatabaseAnswer>>,
     /// The last scan's part of the digest that a verdict must quote (J-1).
     pub(super) queue_evidence: Option<Digest>,
@@ -56,62 +56,65 @@ pub(crate) enum Observing {
     /// The record is read first if the statement got no answer.
     Rereading,
     Queue {
-        slot: Slot,
+        stored: StoredRecord,
     },
-    Members {
-        slot: Slot,
+    Replicas {
+        stored: StoredRecord,
         queues: Queues,
     },
     Record {
-        slot: Slot,
+        stored: StoredRecord,
         queues: Queues,
-        members: MembersAnswer,
+        replicas: ReplicasAnswer,
     },
 }
 
 impl Observing {
-    pub(super) fn begin(pass: &mut Pass, slot: Slot, tick: &Tick) -> Then {
+    pub(super) fn begin(pass: &mut Pass, stored: StoredRecord, tick: &Tick) -> Then {
         // The holder of a permit may have released it meanwhile (C-12): admission's again, not a failure.
-        if matches!(slot.record.phase, Phase::Prepared | Phase::Released) {
+        if matches!(stored.record.phase, Phase::Prepared | Phase::Released) {
             return Then::again();
         }
-        if let Some(then) = Replacing::begin(pass, &slot, tick) {
+        if let Some(then) = Replacing::begin(pass, &stored, tick) {
             return then;
         }
         pass.observed.count += 1;
         if pass.observed.count > OBSERVATIONS_PER_PASS_MAX {
             return Then::again();
         }
-        pass.remember(&slot, tick);
+        pass.remember(&stored, tick);
         pass.observed.looked_at = tick.now.boot_ms;
-        pass.seen_slot = Some(slot.clone());
-        let tokens = slot.record.open_tokens();
+        pass.seen_record = Some(stored.clone());
+        let tokens = stored.record.open_tokens();
         // P-6: a Replicated database is read even without a token, to learn whether a replica is recovering.
-        if (tokens.is_empty() && slot.record.extension.database.is_none()) || slot.record.phase.is_final() {
+        if (tokens.is_empty() && stored.record.extension.database.is_none()) || stored.record.phase.is_final()
+        {
             pass.observed.queue_evidence = Some(evidence::queue_digest(Some(&[])));
-            return Self::read_members(pass, slot, BTreeMap::new());
+            return Self::read_replicas(pass, stored, BTreeMap::new());
         }
-        Stage::Observing(Self::Queue { slot }).asks(pass.scan(tokens))
+        Stage::Observing(Self::Queue { stored }).asks(pass.scan(tokens))
     }
 
     pub(super) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (self, reply) {
             (Self::Rereading, PortAnswer::Record(read)) => match pass.judge(&read, tick) {
                 Ok(found) => {
-                    found.slot.filter(|it| follows(pass, it)).map_or_else(Then::again, Then::Observe)
+                    found.stored.filter(|it| follows(pass, it)).map_or_else(Then::again, Then::Observe)
                 }
                 Err(finding) => finding.into(),
             },
-            (Self::Queue { slot }, reply) => Self::queue_read(pass, slot, reply),
-            (Self::Members { slot, queues }, PortAnswer::Members { members, .. }) => {
-                Then::ReadRecord(Stage::Observing(Self::Record { slot, queues, members }))
+            (Self::Queue { stored }, reply) => Self::queue_read(pass, stored, reply),
+            (Self::Replicas { stored, queues }, PortAnswer::Replicas { replicas, .. }) => {
+                Then::ReadRecord(Stage::Observing(Self::Record { stored, queues, replicas }))
             }
-            (Self::Record { slot, queues, members }, PortAnswer::Record(read)) => {
-                match pass.judge(&read, tick).map(|found| found.slot) {
-                    Ok(Some(again)) if again == slot => decide(pass, slot, queues, &members, &read, tick),
+            (Self::Record { stored, queues, replicas }, PortAnswer::Record(read)) => {
+                match pass.judge(&read, tick).map(|found| found.stored) {
+                    Ok(Some(again)) if again == stored => {
+                        decide(pass, stored, queues, &replicas, &read, tick)
+                    }
                     // The answers may be about either version of the record, so they are discarded.
-                    Ok(Some(again)) if again.record.operation == slot.record.operation => {
-                        pass.observed.torn_reads.forget_members();
+                    Ok(Some(again)) if again.record.operation == stored.record.operation => {
+                        pass.observed.torn_reads.forget_answers();
                         Then::Observe(again)
                     }
                     Ok(_) => Then::again(),
@@ -122,30 +125,30 @@ impl Observing {
         }
     }
 
-    fn queue_read(pass: &mut Pass, slot: Slot, reply: PortAnswer) -> Then {
+    fn queue_read(pass: &mut Pass, stored: StoredRecord, reply: PortAnswer) -> Then {
         if let PortAnswer::Database(answer) = &reply {
             pass.observed.database = Some(Box::new(answer.clone()));
         }
-        let Some(rows) = queue_rows(&slot.record, reply) else { return Then::halt() };
+        let Some(rows) = queue_rows(&stored.record, reply) else { return Then::halt() };
         pass.observed.queue_evidence = Some(evidence::queue_digest(rows.as_deref().ok()));
         let view = |dispatch| match &rows {
-            Ok(rows) => slot.record.queue_view(dispatch, rows),
+            Ok(rows) => stored.record.queue_view(dispatch, rows),
             Err(_) => QueueView::Unknown(QueueDoubt::Unreadable),
         };
-        let open = slot.record.payload.dispatches.iter().filter(|dispatch| !dispatch.is_accounted());
+        let open = stored.record.payload.dispatches.iter().filter(|dispatch| !dispatch.is_accounted());
         let queues = open.map(|dispatch| (dispatch.epoch, view(dispatch))).collect();
-        Self::read_members(pass, slot, queues)
+        Self::read_replicas(pass, stored, queues)
     }
 
-    fn read_members(pass: &Pass, slot: Slot, queues: Queues) -> Then {
-        let ask = pass.ask_with_health(slot.record.table_names());
-        Stage::Observing(Self::Members { slot, queues }).asks(PortCall::States(ask))
+    fn read_replicas(pass: &Pass, stored: StoredRecord, queues: Queues) -> Then {
+        let ask = pass.ask_with_health(stored.record.table_names());
+        Stage::Observing(Self::Replicas { stored, queues }).asks(PortCall::States(ask))
     }
 }
 
 /// Whether the pass goes on with this record: its own, or the move that it has been working on.
-fn follows(pass: &Pass, Slot { record, .. }: &Slot) -> bool {
-    let seen = pass.seen_slot.as_ref().map(|slot| &slot.record);
+fn follows(pass: &Pass, StoredRecord { record, .. }: &StoredRecord) -> bool {
+    let seen = pass.seen_record.as_ref().map(|stored| &stored.record);
     record.operation == pass.intent.operation
         || seen.is_some_and(|seen| seen.is_move() && seen.operation == record.operation)
 }
@@ -153,58 +156,58 @@ fn follows(pass: &Pass, Slot { record, .. }: &Slot) -> bool {
 /// Acts on a complete observation.
 fn decide(
     pass: &mut Pass,
-    slot: Slot,
+    stored: StoredRecord,
     queues: Queues,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
     read: &AuthorityRead,
     tick: &Tick,
 ) -> Then {
-    pass.report.evidence = pass.observed.queue_evidence.map(|queue| evidence::digest(&slot, queue, answer));
-    let mut evidence = strategy::evidence(&slot.record, answer, queues);
-    let mut findings = database::weigh(pass, &slot.record, &mut evidence);
+    pass.report.evidence = pass.observed.queue_evidence.map(|queue| evidence::digest(&stored, queue, answer));
+    let mut evidence = strategy::evidence(&stored.record, answer, queues);
+    let mut findings = database::weigh(pass, &stored.record, &mut evidence);
     let seen_for = pass.memory.seen.map_or(0, |(_, since)| pass.observed.looked_at.saturating_sub(since));
-    let allowance = allowance(pass, &slot.record, seen_for, tick);
-    let decided = strategy::step(&slot.record, &evidence, allowance, tick.now, &tick.random);
+    let allowance = allowance(pass, &stored.record, seen_for, tick);
+    let decided = strategy::step(&stored.record, &evidence, allowance, tick.now, &tick.random);
     // P-6: a replica that began to recover between two queries tears an observation too.
     let may_be_recovering =
-        decided.decision == Decision::FailClosed && slot.record.extension.database.is_some();
+        decided.decision == Decision::FailClosed && stored.record.extension.database.is_some();
     if pass.observed.torn_reads.repeats(&evidence.states, may_be_torn(decided.class) || may_be_recovering) {
-        return Then::Observe(slot);
+        return Then::Observe(stored);
     }
     pass.report.class = Some(decided.class);
-    pass.report.looked_at = Some(slot.version);
+    pass.report.looked_at = Some(stored.version);
     // A recovering replica explains a wait, and never hides what a person must act on.
     let at = if decided.class.is_transient() { findings.len() } else { 0 };
-    findings.splice(at..at, explain(&slot.record, decided.class, &evidence));
-    findings.extend(strategy::cleanup_findings(&slot.record, decided.class, answer));
-    let repairing = Repairing::of(pass, &slot.record, (&decided, &evidence, answer), seen_for, tick);
-    let taken_back = pass.retries.without_refused(&slot, decided.class, &evidence, allowance, tick);
+    findings.splice(at..at, explain(&stored.record, decided.class, &evidence));
+    findings.extend(strategy::cleanup_findings(&stored.record, decided.class, answer));
+    let repairing = Repairing::of(pass, &stored.record, (&decided, &evidence, answer), seen_for, tick);
+    let taken_back = pass.retries.without_refused(&stored, decided.class, &evidence, allowance, tick);
     pass.report.states = evidence.states;
     pass.report.queues = evidence.queues;
     if let Some(next) = taken_back {
-        return RefusalCheck::begin(pass, slot, next);
+        return RefusalCheck::begin(pass, stored, next);
     }
     if let Some(found) = repairing {
-        return Repairing::advance(found, pass, slot, seen_for, tick);
+        return Repairing::advance(found, pass, stored, seen_for, tick);
     }
     let end_with = |pass: &Pass, end, pause_ms| {
         let ending = Ending { end, findings, requeue: Requeue::AfterMs(pause_ms) };
-        Diagnosing::before_ending(pass, ending, &slot.record, (answer, read), seen_for)
+        Diagnosing::before_ending(pass, ending, &stored.record, (answer, read), seen_for)
     };
     match decided.decision {
-        Decision::Store(next) => Then::write(&slot, *next, After::Stored),
-        Decision::Dispatch(next) => match cleanup_pause(&slot.record, &pass.report.states, seen_for) {
+        Decision::Store(next) => Then::write(&stored, *next, After::Stored),
+        Decision::Dispatch(next) => match cleanup_pause(&stored.record, &pass.report.states, seen_for) {
             // Many things start a pass early. Only a person's change cuts the pause short.
             Some((finding, rest)) if !allowance.retry_failed_drop => {
                 Then::end(End::Waiting, vec![finding], rest)
             }
-            _ => QueueCheck::before_cleanup(pass, slot, *next, tick),
+            _ => QueueCheck::before_cleanup(pass, stored, *next, tick),
         },
-        Decision::Done if slot.record.is_move() => moving::start_over(pass),
-        Decision::Done if slot.record.phase == Phase::Completed => Then::done(End::Succeeded),
-        Decision::Done => Then::fail(vec![why_abandoned(&slot.record)]),
+        Decision::Done if stored.record.is_move() => moving::start_over(pass),
+        Decision::Done if stored.record.phase == Phase::Completed => Then::done(End::Succeeded),
+        Decision::Done => Then::fail(vec![why_abandoned(&stored.record)]),
         Decision::Wait => {
-            if let Some(absent) = absence::awaited(&slot.record, &pass.report.states) {
+            if let Some(absent) = absence::awaited(&stored.record, &pass.report.states) {
                 return pass.back_off(End::Stalled, vec![absent], tick);
             }
             let (end, pause_ms) = wait(&mut pass.memory, decided.class, allowance.visibility_over, tick);

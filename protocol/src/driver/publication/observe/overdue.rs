@@ -4,7 +4,7 @@ use crate::authority::read::AuthorityRead;
 use crate::driver::diagnose::{self, StuckCause};
 use crate::driver::publication::{Ending, Pass, PortAnswer, PortCall, Stage, Then};
 use crate::observation::inventory::Inventory;
-use crate::observation::members::MembersAnswer;
+use crate::observation::replicas::ReplicasAnswer;
 use crate::record::Record;
 use crate::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,7 @@ impl Diagnosing {
         pass: &Pass,
         mut ending: Ending,
         record: &Record,
-        (answer, read): (&MembersAnswer, &AuthorityRead),
+        (answer, read): (&ReplicasAnswer, &AuthorityRead),
         seen_for_ms: u64,
     ) -> Then {
         let is_overdue = diagnose::is_overdue(seen_for_ms);

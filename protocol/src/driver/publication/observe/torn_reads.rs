@@ -4,26 +4,26 @@ use super::Observed;
 use crate::authority::read::AuthorityRead;
 use crate::driver::publication::{OBSERVATIONS_PER_PASS_MAX, Pass, Stage, Then};
 use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
-use crate::strategy::exchange::replica::MemberState;
+use crate::strategy::exchange::replica::ReplicaState;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A member that runs a statement while it is read shows identities that never were. The next read of that member is sound,
-/// but it may catch another member in the same statement.
+/// A replica that runs a statement while it is read shows identities that never were. The next read of that replica is sound,
+/// but it may catch another replica in the same statement.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct TornReads {
     /// An observation has been repeated in this pass.
     repeated: bool,
-    /// The members whose tables fitted no state in the last observation.
+    /// The replicas whose tables fitted no state in the last observation.
     unknown: BTreeSet<ServerUuid>,
 }
 
 impl TornReads {
-    /// Takes note of an observation. A `doubtful` one is repeated if it is the first, or if it confirms no unknown member.
-    pub(crate) fn repeats(&mut self, states: &BTreeMap<ServerUuid, MemberState>, doubtful: bool) -> bool {
-        let unknown = states.iter().filter(|(_, state)| matches!(state, MemberState::Unknown(_)));
+    /// Takes note of an observation. A `doubtful` one is repeated if it is the first, or if it confirms no unknown replica.
+    pub(crate) fn repeats(&mut self, states: &BTreeMap<ServerUuid, ReplicaState>, doubtful: bool) -> bool {
+        let unknown = states.iter().filter(|(_, state)| matches!(state, ReplicaState::Unknown(_)));
         let before =
             std::mem::replace(&mut self.unknown, unknown.map(|(server, _)| server.clone()).collect());
         let is_unconfirmed = !self.unknown.is_empty() && self.unknown.is_disjoint(&before);
@@ -32,17 +32,17 @@ impl TornReads {
         repeats
     }
 
-    /// The record has changed, so the next read may catch the same member in the next statement.
-    pub(crate) fn forget_members(&mut self) {
+    /// The record has changed, so the next read may catch the same replica in the next statement.
+    pub(crate) fn forget_answers(&mut self) {
         self.unknown.clear();
     }
 }
 
 impl Observed {
-    /// T-4: whether to read the members again before this class stops the replacement of partitions.
+    /// T-4: whether to read the replicas again before this class stops the replacement of partitions.
     pub(crate) fn reads_again(
         &mut self,
-        states: &BTreeMap<ServerUuid, MemberState>,
+        states: &BTreeMap<ServerUuid, ReplicaState>,
         class: Option<Classification>,
     ) -> bool {
         let repeats = self.torn_reads.repeats(states, class.is_some_and(may_be_torn));
@@ -77,7 +77,7 @@ impl Confirming {
 
     pub(crate) fn resume(self, pass: &Pass, read: &AuthorityRead) -> Then {
         let Self { findings } = self;
-        let judged = pass.seen_slot.as_ref().map(|slot| slot.version);
+        let judged = pass.seen_record.as_ref().map(|stored| stored.version);
         if read.rows.iter().any(|(_, row)| row.as_ref().map(|row| row.version) > judged) {
             return Then::again();
         }

@@ -17,7 +17,7 @@ const DEADLINE_PASSED: &str = "admissionDeadlineSeconds passed before dispatch";
 pub struct Conclusion {
     /// How the pass ended, and its evidence.
     pub report: Report,
-    /// Of the last record that the pass read or wrote, even if that is another operation's and so not [`Report::slot`].
+    /// Of the last record that the pass read or wrote, even if that is another operation's and so not [`Report::stored`].
     pub extension: Extension,
     /// verified writes that renamed a retained table. [`Report::passed`] does not have them.
     pub move_writes: usize,
@@ -25,7 +25,7 @@ pub struct Conclusion {
     pub repair: Progress,
     /// the checks and the approval, if the pass got as far as judging them.
     pub audit: Option<Box<Audit>>,
-    /// C-10: the deadline ended the object before the record could be read. A PREPARED slot may still have to be released.
+    /// C-10: the deadline ended the object before the record could be read. A PREPARED record may still have to be released.
     pub release_pending: bool,
     /// What the object was waiting for, if the deadline ended it in this pass.
     pub waited_for: Option<WaitedFor>,
@@ -123,13 +123,14 @@ impl Conclusion {
 
     /// The pass did not end the operation, and did not see a record of it.
     fn saw_no_record(&self) -> bool {
-        self.report.slot.is_none() && matches!(self.report.end, End::Waiting | End::Stalled)
+        self.report.stored.is_none() && matches!(self.report.end, End::Waiting | End::Stalled)
     }
 
-    /// C-14: nothing was dispatched for an object that does not hold the slot. If it is deleted, it goes even though the
-    /// record cannot be read. C-11 frees a slot that it may have prepared.
+    /// C-14: nothing was dispatched for an object that does not hold the record. If it is deleted, it goes even though the
+    /// record cannot be read. C-11 frees a record that it may have prepared.
     fn let_undispatched_go(&mut self, object: &ObjectState) {
-        if object.deleted && !object.holds_slot && self.saw_no_record() && !self.report.findings.is_empty() {
+        if object.deleted && !object.holds_record && self.saw_no_record() && !self.report.findings.is_empty()
+        {
             (self.report.end, self.report.requeue) = (End::Gone, Requeue::Never);
         }
     }
@@ -147,10 +148,10 @@ impl Conclusion {
 
     /// The deadline ends the wait even though the record cannot be read, and its finding says what the wait was for.
     ///
-    /// C-14: nothing was dispatched for an object that does not hold the slot, and nothing will be: a witness would be written
+    /// C-14: nothing was dispatched for an object that does not hold the record, and nothing will be: a witness would be written
     /// over the same version of the object as this outcome. Only the record can tell of an operation that objects share.
     fn apply_deadline(&mut self, object: &ObjectState) {
-        let undispatched = !object.holds_slot && !object.shares_operation;
+        let undispatched = !object.holds_record && !object.shares_operation;
         if object.deadline_passed && undispatched && self.saw_no_record() {
             self.waited_for = summary(&self.report.findings);
             (self.report.end, self.release_pending) = (End::Failed, true);

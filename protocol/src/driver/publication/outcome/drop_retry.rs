@@ -96,7 +96,7 @@ impl RetryStatus {
 /// The retry was dispatched, by this process or an earlier one, or something else rules it out.
 fn is_used_up(accepted: &AcceptedRetry, report: &Report) -> bool {
     has_ended(report)
-        || report.slot.as_ref().is_some_and(|slot| slot.record.epoch > accepted.epoch)
+        || report.stored.as_ref().is_some_and(|stored| stored.record.epoch > accepted.epoch)
         || (report.end == End::Stalled
             && could_judge_drop(report)
             && report.class != Some(Classification::Cleanup))
@@ -108,14 +108,13 @@ fn epoch_to_retry(report: &Report) -> Option<u64> {
         || report.findings.iter().any(|finding| finding.is_about(Rule::G4));
     let sent_now =
         report.passed.iter().any(|p| matches!(p, Phase::RetireDispatching | Phase::DropDispatching));
-    report.slot.as_ref().filter(|_| failed && !sent_now).map(|slot| slot.record.epoch)
+    report.stored.as_ref().filter(|_| failed && !sent_now).map(|stored| stored.record.epoch)
 }
 
 fn could_handle_request(object: &ObjectState, report: &Report) -> bool {
-    let dispatched = report
-        .slot
-        .as_ref()
-        .map_or(object.holds_slot, |slot| !matches!(slot.record.phase, Phase::Prepared | Phase::Released));
+    let dispatched = report.stored.as_ref().map_or(object.holds_record, |stored| {
+        !matches!(stored.record.phase, Phase::Prepared | Phase::Released)
+    });
     let reached_servers = !report.findings.iter().any(is_about_the_way) && !was_interrupted(report);
     has_ended(report) || if dispatched { could_judge_drop(report) } else { reached_servers }
 }

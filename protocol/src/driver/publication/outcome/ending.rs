@@ -17,9 +17,9 @@ const EARLY_LOOK_MS: u64 = 3_000;
 impl Pass {
     /// What may pass by itself is waited for within a grace (F-3).
     pub(crate) fn troubled(&mut self, findings: Vec<Finding>, tick: &Tick) -> Then {
-        // C-14: what never showed a version was never dispatched; C-11 frees a slot that it may hold.
+        // C-14: what never showed a version was never dispatched; C-11 frees a record that it may hold.
         // What was just seen in flight is not forgotten because the object's status was read before its witness.
-        let in_flight = self.seen_slot.as_ref().is_some_and(|s| {
+        let in_flight = self.seen_record.as_ref().is_some_and(|s| {
             s.record.operation == self.intent.operation
                 && s.record.phase != Phase::Prepared
                 && !s.record.phase.is_final()
@@ -46,15 +46,16 @@ impl Pass {
         let requeue = self.hurried(end, requeue);
         moving::name_in_findings(self, &mut findings);
         let findings = self.retries.with_refusal(end, findings);
-        let slot = self.seen_slot.take().filter(|slot| slot.record.operation == self.intent.operation);
+        let stored =
+            self.seen_record.take().filter(|stored| stored.record.operation == self.intent.operation);
         let memory = std::mem::take(&mut self.memory);
-        Box::new(Report { end, slot, findings, requeue, memory, ..self.report.clone() })
+        Box::new(Report { end, stored, findings, requeue, memory, ..self.report.clone() })
     }
 
     /// Nothing tells the operator that a fault has ended, so whoever repairs keeps looking.
     fn hurried(&self, end: End, requeue: Requeue) -> Requeue {
         let may_pass = end == End::Waiting || self.report.class.is_none_or(Classification::is_transient);
-        let is_open = match self.seen_slot.as_ref().map(|slot| &slot.record) {
+        let is_open = match self.seen_record.as_ref().map(|stored| &stored.record) {
             Some(record) if record.operation != self.intent.operation => false,
             Some(record) => record.phase.keeps_evidence() && (record.epoch == 1 || may_pass),
             None => self.intent.witnessed.is_some(),

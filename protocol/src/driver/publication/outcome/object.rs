@@ -14,14 +14,14 @@ pub struct ObjectState {
     /// `admissionDeadlineSeconds` is over.
     pub deadline_passed: bool,
     /// C-14: the status shows a witness and no release after it, so a statement may have been dispatched.
-    pub holds_slot: bool,
+    pub holds_record: bool,
     /// The object has an `invocationId`, so another object may have dispatched the same operation.
     pub shares_operation: bool,
     /// The status says that the candidate has converged.
     pub converged: bool,
-    /// The status says that the object is ready and waits only for the slot.
-    pub waits_for_slot: bool,
-    /// The status says Blocked, with this code. Release 0.1.0 stored no rule.
+    /// The status says that the object is ready and waits only for the record.
+    pub waits_for_record: bool,
+    /// The status says Blocked, with this code. A stored status may lack the rule.
     pub blocked_by: Option<(ErrorCode, Option<Rule>)>,
     /// What the status says that the object waits for.
     pub waits_for: Option<WaitedFor>,

@@ -4,7 +4,7 @@ use super::report::Report;
 use crate::receipt::{Look, Scene, last_look, words};
 
 impl<'a> Scene<'a> {
-    /// Of a pass; none = it does not hold the slot.
+    /// Of a pass; none = it does not hold the record.
     pub fn of_report(
         report: &'a Report,
         publication_cluster: String,
@@ -13,7 +13,7 @@ impl<'a> Scene<'a> {
     ) -> Option<Self> {
         Some(Self {
             publication_cluster,
-            slot: report.slot.as_ref()?,
+            stored: report.stored.as_ref()?,
             looked_at: report.looked_at,
             states: &report.states,
             class: report.class,
@@ -29,8 +29,8 @@ impl<'a> Scene<'a> {
 /// What a pass wrote and, at its end, saw: to be kept until there is a receipt.
 pub fn history(report: &Report, now_ms: u64) -> Vec<Look> {
     let mut looks = report.history.clone();
-    if let Some(slot) = report.slot.as_ref().filter(|slot| report.looked_at == Some(slot.version)) {
-        looks.push(last_look(slot, report.looked_at, words(report.class), report.evidence, now_ms));
+    if let Some(stored) = report.stored.as_ref().filter(|stored| report.looked_at == Some(stored.version)) {
+        looks.push(last_look(stored, report.looked_at, words(report.class), report.evidence, now_ms));
     }
     looks
 }

@@ -5,9 +5,9 @@ use crate::driver::{Memory, Requeue};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::queue::QueueView;
 use crate::receipt::Look;
-use crate::record::Slot;
+use crate::record::StoredRecord;
 use crate::strategy::exchange::classify::Classification;
-use crate::strategy::exchange::replica::MemberState;
+use crate::strategy::exchange::replica::ReplicaState;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -50,16 +50,16 @@ pub enum Held {
 pub struct Report {
     /// How it ended.
     pub end: End,
-    /// The slot as last verified or read, when this operation holds it.
-    pub slot: Option<Slot>,
+    /// The record as last verified or read, when this operation holds it.
+    pub stored: Option<StoredRecord>,
     /// Says what the evidence shows (F).
     pub class: Option<Classification>,
     /// Reasons, worst first.
     pub findings: Vec<Finding>,
     /// What an admission of this pass found and does not hold against the operation.
     pub warnings: Vec<Finding>,
-    /// By bound member.
-    pub states: BTreeMap<ServerUuid, MemberState>,
+    /// By bound replica.
+    pub states: BTreeMap<ServerUuid, ReplicaState>,
     /// By epoch, what the queue showed of open dispatches.
     pub queues: BTreeMap<u64, QueueView>,
     /// The statement in progress takes longer than it should: who is waited for, and why. It decides nothing.
@@ -76,11 +76,11 @@ pub struct Report {
     pub history: Vec<Look>,
     /// `_version` of the record that `class` and `states` are about.
     pub looked_at: Option<u64>,
-    /// What the first member that answered has as target, seen before the slot was taken.
+    /// What the first replica that answered has as target, seen before the record was taken.
     pub target: Option<GenerationIdentity>,
     /// The same of the candidate.
     pub candidate: Option<GenerationIdentity>,
-    /// By member that answered.
+    /// By replica that answered.
     pub server_versions: BTreeMap<ServerUuid, String>,
     /// When to look again.
     pub requeue: Requeue,
@@ -93,7 +93,7 @@ impl Report {
     pub fn of_nothing(end: End, findings: Vec<Finding>) -> Self {
         Self {
             end,
-            slot: None,
+            stored: None,
             class: None,
             findings,
             warnings: Vec::new(),

@@ -2,10 +2,10 @@
 
 use crate::authority::Now;
 use crate::driver::publication::{BACKOFF_DOUBLINGS_MAX, BACKOFF_FIRST_MS, End, Memory, Requeue};
-use crate::observation::inventory::Member;
+use crate::observation::inventory::Replica;
 use crate::record::repair::is_fresh_name;
 use crate::record::{Dispatch, Record};
-use crate::strategy::exchange::replica::MemberState;
+use crate::strategy::exchange::replica::ReplicaState;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, Random, ServerUuid};
@@ -41,7 +41,7 @@ pub fn troubled(memory: &mut Memory, findings: &[Finding], now: Now, random: &Ra
 /// its result was stored. The cause may take minutes to pass, and there are only eight epochs.
 pub(crate) fn cleanup_pause(
     record: &Record,
-    states: &BTreeMap<ServerUuid, MemberState>,
+    states: &BTreeMap<ServerUuid, ReplicaState>,
     waited_ms: u64,
 ) -> Option<(Finding, Requeue)> {
     let Dispatch { action, from, receipt: Some(receipt), .. } = record.last_dispatch()? else { return None };
@@ -50,14 +50,14 @@ pub(crate) fn cleanup_pause(
         Action::Drop => "dropped",
         Action::Publish | Action::Bootstrap => return None,
     };
-    let (names, members) = (&record.payload.names, &record.payload.inventory.members);
-    let bears = |member: &&Member| match states.get(&member.server_uuid) {
-        Some(MemberState::Committed) => *from == names.candidate || is_fresh_name(&names.target, from),
-        Some(MemberState::Retired(name)) => name == from,
+    let (names, replicas) = (&record.payload.names, &record.payload.inventory.replicas);
+    let bears = |replica: &&Replica| match states.get(&replica.server_uuid) {
+        Some(ReplicaState::Committed) => *from == names.candidate || is_fresh_name(&names.target, from),
+        Some(ReplicaState::Retired(name)) => name == from,
         _ => false,
     };
-    let code = |member: &Member| receipt.codes.get(&member.server_uuid).copied().unwrap_or_default();
-    let failed: Vec<String> = members
+    let code = |replica: &Replica| receipt.codes.get(&replica.server_uuid).copied().unwrap_or_default();
+    let failed: Vec<String> = replicas
         .iter()
         .filter(bears)
         .map(|m| format!("{} (code {})", record.payload.inventory.name_of(m), code(m)))
@@ -67,7 +67,7 @@ pub(crate) fn cleanup_pause(
         return None;
     }
     let pause = RETIRE_AGAIN_MS << (sent - 1);
-    let legend = error_names(members.iter().filter(bears).map(code));
+    let legend = error_names(replicas.iter().filter(bears).map(code));
     let legend: String = legend.map(|name| format!("; {name}")).collect();
     let message = format!(
         "the old table was not {done} on {}; statement {} of {CLEANUP_EPOCHS_MAX} follows in {} s{legend}",
@@ -79,7 +79,7 @@ pub(crate) fn cleanup_pause(
     (waited_ms < pause).then(|| (Rule::G4.waits(ErrorCode::CleanupBlocked, message), rest))
 }
 
-/// A member gives no answer, has none from Keeper, or cannot read the DDL queue.
+/// A replica gives no answer, has none from Keeper, or cannot read the DDL queue.
 fn is_silence(finding: &Finding) -> bool {
     finding.code == ErrorCode::EndpointUnavailable
         || (finding.code == ErrorCode::AuthorityUnavailable && finding.is_about(Rule::B5))

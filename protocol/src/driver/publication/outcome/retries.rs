@@ -8,7 +8,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
-/// Status writes that may fail in a row before the object gives up its slot. One or two conflicts are normal.
+/// Status writes that may fail in a row before the object gives up its record. One or two conflicts are normal.
 const WITNESS_FAILURES_MAX: u32 = 3;
 
 /// Kept in memory between the passes of one operation. Losing it is safe: the record alone then decides.

@@ -69,14 +69,14 @@ impl Tracker {
 
     /// An object that was found ready, and still waits behind an older one, asks no server (C-8).
     ///
-    /// This process must have seen that in the record, because the status may be older than a slot that the object took. It
-    /// reads the record again from time to time: a write that got no response may have taken the slot since.
+    /// This process must have seen that in the record, because the status may be older than a record that the object took. It
+    /// reads the record again from time to time: a write that got no response may have taken the record since.
     pub fn still_queued(&self, object: &ObjectState, intent: &Intent, now: Now) -> Option<Conclusion> {
         let older = intent.behind.clone()?;
         let seen = self.behind_ms.is_some_and(|at| now.boot_ms.saturating_sub(at) < STALLED_REOBSERVE_MS);
         let interrupted = intent.deleted || intent.deadline_passed || intent.suspended;
         let requested = object.retry.new_request(object).is_some();
-        (seen && object.waits_for_slot && !interrupted && !requested).then(|| {
+        (seen && object.waits_for_record && !interrupted && !requested).then(|| {
             let report = Report {
                 held: Some(Held::Behind(older)),
                 converged: true,

@@ -7,9 +7,9 @@ use super::{After, End, Pass, Requeue, Then, Tick};
 use crate::admission::revalidation::Revalidation;
 use crate::authority::Write;
 use crate::authority::local::LocalOrder;
-use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueDoubt;
-use crate::record::{Direction, Orderer, Record, Repair, Slot};
+use crate::observation::replicas::ReplicasAnswer;
+use crate::record::{Direction, Orderer, Record, Repair, StoredRecord};
 use crate::strategy::decision::{Decision, Evidence, Step};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::strategy::partitions::withdrawn;
@@ -69,7 +69,7 @@ impl Repairing {
     pub(super) fn of(
         pass: &mut Pass,
         record: &Record,
-        (decided, evidence, answer): (&Step, &Evidence, &MembersAnswer),
+        (decided, evidence, answer): (&Step, &Evidence, &ReplicasAnswer),
         seen_for_ms: u64,
         tick: &Tick,
     ) -> Option<Result<Self, Finding>> {
@@ -103,7 +103,7 @@ impl Repairing {
             Err(finding) => return Some(Err(finding)),
         };
         let turn = repair::next(record, &repair, &held, tick.now.wall_ms);
-        // Until the cleanup begins, a proof counts only while the members still show it.
+        // Until the cleanup begins, a proof counts only while the replicas still show it.
         let is_over = turn == Turn::Proved && repair.is_finished();
         (!is_over).then_some(Ok(Repairing { record: next, repair, held, turn }))
     }
@@ -111,7 +111,7 @@ impl Repairing {
     pub(super) fn advance(
         found: Result<Self, Finding>,
         pass: &mut Pass,
-        slot: Slot,
+        stored: StoredRecord,
         seen_for_ms: u64,
         tick: &Tick,
     ) -> Then {
@@ -131,11 +131,11 @@ impl Repairing {
                     Some(Box::new(Repair { proved_ms: Some(tick.now.wall_ms), ..repair }));
                 record.payload.error = None;
                 record.phase = if reverted { Phase::Abandoned } else { record.phase };
-                return Then::write(&slot, record, After::Repaired);
+                return Then::write(&stored, record, After::Repaired);
             }
         };
         if seen_for_ms < batch.pause_ms {
-            return pause(pass, &slot, &batch, batch.pause_ms - seen_for_ms);
+            return pause(pass, &stored, &batch, batch.pause_ms - seen_for_ms);
         }
         if pass.is_forbidden() {
             let message =
@@ -150,10 +150,10 @@ impl Repairing {
             Some(Box::new(Repair { nonce: Digest::of_bytes(&tick.random.0), ..batch.repair }));
         let write = Write { record, orders };
         if checks {
-            let places = repair::places(&slot.record.payload.names, &held);
-            return NewTableCheck::begin(pass, slot, places, write, tick);
+            let places = repair::places(&stored.record.payload.names, &held);
+            return NewTableCheck::begin(pass, stored, places, write, tick);
         }
-        write_if_unchanged(pass, &slot, write, Revalidation::Holds, tick)
+        write_if_unchanged(pass, &stored, write, Revalidation::Holds, tick)
     }
 }
 
@@ -175,12 +175,18 @@ pub(super) fn skips_cleanup_wait(pass: &Pass, record: &Record, seen_for_ms: u64,
 }
 
 /// Only a person may publish a new table that has changed since its admission.
-fn write_if_unchanged(pass: &mut Pass, slot: &Slot, write: Write, found: Revalidation, tick: &Tick) -> Then {
+fn write_if_unchanged(
+    pass: &mut Pass,
+    stored: &StoredRecord,
+    write: Write,
+    found: Revalidation,
+    tick: &Tick,
+) -> Then {
     let finding = match found {
         Revalidation::Holds if tick.stopping => return Then::HoldBack,
         Revalidation::Holds => {
             pass.retries.repair_servers = write.orders.iter().map(|it| it.server.clone()).collect();
-            return Then::write(slot, write, After::Local);
+            return Then::write(stored, write, After::Local);
         }
         Revalidation::Unreadable(finding) => finding,
         Revalidation::Changed(finding) if finding.code == ErrorCode::CandidateNotConverged => finding,
@@ -216,11 +222,12 @@ pub(super) fn why_abandoned(record: &Record) -> Finding {
     Rule::Q4.blocks(ErrorCode::OutcomeUnknown, message)
 }
 
-fn pause(pass: &Pass, slot: &Slot, batch: &Batch, rest_ms: u64) -> Then {
-    let mut members: Vec<_> = batch.statements.iter().map(|(member, _)| member).collect();
-    members.dedup();
-    let members: Vec<String> = members.iter().map(|it| slot.record.payload.inventory.name_of(it)).collect();
-    let message = format!("the last step did not take effect; trying again on {}", members.join(", "));
+fn pause(pass: &Pass, stored: &StoredRecord, batch: &Batch, rest_ms: u64) -> Then {
+    let mut replicas: Vec<_> = batch.statements.iter().map(|(replica, _)| replica).collect();
+    replicas.dedup();
+    let replicas: Vec<String> =
+        replicas.iter().map(|it| stored.record.payload.inventory.name_of(it)).collect();
+    let message = format!("the last step did not take effect; trying again on {}", replicas.join(", "));
     let lasts = batch.repair.steps.last().is_some_and(|last| last.repeats > REPEATS_UNTIL_BLOCKED);
     let finding = for_status(pass, Rule::Q3.waits(ErrorCode::VerdictStale, message));
     let end = if lasts { End::Stalled } else { End::Waiting };
@@ -245,8 +252,8 @@ fn for_status(pass: &Pass, mut finding: Finding) -> Finding {
     }
     finding.message.insert_str(0, "repair: ");
     let failed = pass.retries.repair_errors.iter();
-    if let Some(slot) = pass.seen_slot.as_ref().filter(|_| finding.is_about(Rule::Q3)) {
-        let on = |server| slot.record.payload.inventory.name_of_server(server);
+    if let Some(stored) = pass.seen_record.as_ref().filter(|_| finding.is_about(Rule::Q3)) {
+        let on = |server| stored.record.payload.inventory.name_of_server(server);
         let codes = failed.clone().map(|(server, code)| format!("last error: code {code} on {}", on(server)));
         for part in codes.chain(error_names(failed.map(|(_, code)| *code))) {
             finding.message = format!("{}; {part}", finding.message);
@@ -270,11 +277,11 @@ fn has_stopped(decided: &Step, given_up: bool) -> bool {
 fn orders(record: &Record, batch: &Batch, tick: &Tick) -> Option<Vec<LocalOrder>> {
     let (operation, step) = (record.operation, batch.repair.steps.len());
     let numbered = batch.statements.iter().zip(0..);
-    let orders = numbered.map(|((member, statement), number)| {
+    let orders = numbered.map(|((replica, statement), number)| {
         let random = Canonical::new("repair-token/v1").bytes(&tick.random.0).number(number).digest();
         let token = format!("{TOKEN_PREFIX}:{operation}:repair:{step}:{}", &random.to_string()[..32]);
         let token = CorrelationToken::try_from(token).ok()?;
-        Some(LocalOrder { server: member.server_uuid.clone(), statement: statement.clone(), token })
+        Some(LocalOrder { server: replica.server_uuid.clone(), statement: statement.clone(), token })
     });
     orders.collect()
 }

@@ -6,7 +6,7 @@
 
 use super::pace::{Pace, Work};
 use super::search::{new_keys, rows_max};
-use crate::driver::rebuild::copier::{Copier, members};
+use crate::driver::rebuild::copier::{Copier, replicas};
 use crate::driver::rebuild::pair::{Pair, sync_all};
 use crate::driver::rebuild::port::{LostHistory, Queries, Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
@@ -187,8 +187,8 @@ fn dividing_elements(method: &Method) -> Vec<String> {
 /// shard is exactly one replica group.
 async fn across(run: &Run<'_, impl Statements>, copiers: &[Copier<'_>]) -> Step<Option<Across>> {
     let names = &run.record.names;
-    let members = members(run.port, names).await?.members;
-    let shards = BTreeMap::from_iter(members.iter().map(|it| (&it.server_uuid, u64::from(it.shard))));
+    let replicas = replicas(run.port, names).await?.replicas;
+    let shards = BTreeMap::from_iter(replicas.iter().map(|it| (&it.server_uuid, u64::from(it.shard))));
     let own = Vec::from_iter(copiers.iter().filter_map(|it| shards.get(&it.server.uuid).copied()));
     if BTreeSet::from_iter(&own) != BTreeSet::from_iter(shards.values())
         || BTreeSet::from_iter(&own).len() != copiers.len()

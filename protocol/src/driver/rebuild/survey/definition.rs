@@ -13,7 +13,7 @@ use crate::rebuild::candidate::redesign::{deduplication, on_every_server, shape_
 use crate::rebuild::comparison::identity::{Scan, may_revive_rows};
 use crate::rebuild::method::Method;
 use crate::rebuild::writers::Profile;
-use crate::sql::engine::Engine;
+use crate::sql::engine::{Engine, EngineName};
 use crate::sql::lexer::has_name;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -78,7 +78,7 @@ pub(super) fn guard_replaced_rows(request: &Request, method: &mut Method) -> Res
 pub(super) fn check_distributed(scene: &Scene<'_, impl Process>) -> Result<Option<String>, Finding> {
     let (mut columns, mut afterwards) = (BTreeSet::new(), BTreeSet::new());
     let is_above = |it: &&Table| {
-        it.engine == "Distributed" && scene.inlets.after(&it.name).any(|to| scene.inlets.is_end(to))
+        it.engine.is_distributed() && scene.inlets.after(&it.name).any(|to| scene.inlets.is_end(to))
     };
     for pair in scene.pairs()? {
         for above in pair.server.tables.iter().filter(is_above) {

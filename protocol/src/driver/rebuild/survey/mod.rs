@@ -268,7 +268,7 @@ pub(super) async fn survey(
         workload: writers.workload.map(str::to_owned),
         unpausable: unpausable.or(loses_history),
         snapshot: scene.snapshot,
-        holding: scene.activity.members.into_iter().flat_map(|it| it.holding).collect(),
+        holding: scene.activity.replicas.into_iter().flat_map(|it| it.holding).collect(),
         flow,
         rows: size.rows,
     })
@@ -297,7 +297,7 @@ async fn read_scene<'a, P: Tables>(
 ) -> Result<Scene<'a, P>, Finding> {
     let (names, activity) = (&request.names, port.catalog().activity().await);
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
-    let inlets = Inlets::of(SnapshotRequest::of(names).target, &activity.members);
+    let inlets = Inlets::of(SnapshotRequest::of(names).target, &activity.replicas);
     let routes = variants::routes(request, &inlets, &activity, refusals)?;
     let ask = SnapshotRequest {
         others: inlets.tables().cloned().collect(),

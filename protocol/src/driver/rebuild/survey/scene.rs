@@ -3,7 +3,7 @@
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::admission::distribution::LayoutAsk;
 use crate::driver::ports::Catalog;
-use crate::driver::rebuild::copier::members;
+use crate::driver::rebuild::copier::replicas;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::Tables;
 use crate::driver::rebuild::request::Request;
@@ -41,7 +41,7 @@ impl<P: Tables> Scene<'_, P> {
         refused: impl FnOnce(String) -> Finding,
     ) -> Result<Sharding, Finding> {
         let names = &self.request.names;
-        let inventory = members(self.port, names).await?;
+        let inventory = replicas(self.port, names).await?;
         let ask = LayoutAsk {
             cluster: names.cluster.clone(),
             database: distributed.database.clone(),

@@ -15,6 +15,7 @@ use crate::rebuild::chunks::chunk::{ByShard, Chunk, Ranges};
 use crate::rebuild::comparison::division::Keys;
 use crate::rebuild::method::Method;
 use crate::rebuild::table::expression::doubtful_functions;
+use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
@@ -35,7 +36,7 @@ pub(super) fn check_candidate(pairs: &[Pair<'_>], unites_copies: bool) -> Result
             && one.tables.map(Table::definition) == other.tables.map(Table::definition)
     };
     if !pairs.iter().all(|one| pairs.iter().all(|other| is_alike(one, other))) {
-        let is_replicated = |table: &Table| table.engine.starts_with("Replicated");
+        let is_replicated = |table: &Table| table.engine.is_replicated();
         let message = if pairs.iter().all(|it| !is_replicated(it.tables.old) && is_replicated(it.tables.new))
         {
             "candidate: it would replicate between servers that each have a separate copy of the target; unite those first, with spec.replicate or the command replicate"

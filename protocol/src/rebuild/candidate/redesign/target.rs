@@ -2,7 +2,7 @@
 
 use super::on_every_server;
 use crate::observation::rebuild::Table;
-use crate::sql::engine::Engine;
+use crate::sql::engine::{Engine, EngineName};
 use crate::sql::lexer::{Token, from_first_bracket, lex, outer_parts};
 use crate::sql::marks::Mark;
 use crate::sql::quoting::{identifier, literal};
@@ -35,14 +35,14 @@ impl Table {
     /// If this is a materialized view or a Distributed table, tells the author which table to rebuild instead.
     pub fn name_instead(&self, cluster: &str) -> Option<String> {
         let own = &self.name.table;
-        if self.engine == "Distributed" {
+        if self.engine.is_distributed() {
             let engine = Engine::parse(&self.engine_full);
             let (database, table) = (engine.text(1)?, engine.text(2)?);
             return Some(format!(
                 "{own} is a Distributed table; name its local table {database}.{table} instead"
             ));
         }
-        if self.engine != "MaterializedView" {
+        if !self.engine.is_materialized_view() {
             return None;
         }
         let definition = from_first_bracket(&self.create_query)?;

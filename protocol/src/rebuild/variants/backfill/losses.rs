@@ -7,6 +7,7 @@ use crate::admission::age::NODES_LATE_SECONDS_MAX;
 use crate::observation::parts::Part;
 use crate::observation::rebuild::Table;
 use crate::rebuild::table::side::Expiry;
+use crate::sql::engine::EngineName;
 use std::collections::BTreeMap;
 
 /// A source's TTL is assumed to keep rows for at least this long. The comparison of totals checks rows that expire sooner by itself.
@@ -74,7 +75,7 @@ impl Past {
             now_seconds.saturating_sub(since) > longest_life.unwrap_or(0).max(SHORTEST_LIFE_SECONDS);
         // Only a TTL merge rewrites a single part on its own. If the engine merges rows, a fresh insert can already have level 1, so
         // that level does not count.
-        let is_plain = replicas.iter().all(|it| it.engine.trim_start_matches("Replicated") == "MergeTree");
+        let is_plain = replicas.iter().all(|it| !it.engine.merges_rows());
         let was_rewritten = recent.any(|part| {
             part.is_merged
                 && part.min_block == part.max_block

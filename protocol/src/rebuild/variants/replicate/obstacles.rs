@@ -4,8 +4,8 @@ use crate::admission::activity::ActivityAnswer;
 use crate::admission::unsuitable_database;
 use crate::observation::database::is_replicated;
 use crate::observation::inventory::Inventory;
-use crate::observation::members::MembersAnswer;
 use crate::observation::rebuild::{Server, Table};
+use crate::observation::replicas::ReplicasAnswer;
 use crate::rebuild::method::copies::Copies;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
@@ -25,17 +25,17 @@ fn refused(why: &str) -> Finding {
 pub(crate) fn check_database(
     database: &str,
     inventory: &Inventory,
-    answer: &MembersAnswer,
+    answer: &ReplicasAnswer,
 ) -> Result<(), Finding> {
-    let unsuitable = answer.members.iter().find(|it| it.database_engine.as_deref() != Some("Atomic"));
+    let unsuitable = answer.replicas.iter().find(|it| it.database_engine.as_deref() != Some("Atomic"));
     // Among Replicated databases, the one that is missing or different is the cause.
     let odd = answer
-        .members
+        .replicas
         .iter()
         .find(|it| !matches!(it.database_engine.as_deref(), Some("Atomic" | "Replicated")));
-    let Some(member) = odd.or(unsuitable).filter(|_| !is_replicated(answer)) else { return Ok(()) };
-    let engine = member.database_engine.as_deref();
-    let why = unsuitable_database(database, &inventory.name_of_server(&member.server_uuid), engine);
+    let Some(replica) = odd.or(unsuitable).filter(|_| !is_replicated(answer)) else { return Ok(()) };
+    let engine = replica.database_engine.as_deref();
+    let why = unsuitable_database(database, &inventory.name_of_server(&replica.server_uuid), engine);
     Err(if engine == Some("Ordinary") { why.remedied(CONVERT_ORDINARY) } else { why })
 }
 
@@ -77,7 +77,7 @@ pub(crate) fn check_not_refreshable(view: &Table) -> Result<(), Finding> {
 
 /// Fails if each refresh of a view replaces the target. The other replicas of a replicated table would not follow that.
 pub(crate) fn check_not_replaced(target: &TableName, activity: &ActivityAnswer) -> Result<(), Finding> {
-    let mut views = activity.members.iter().flat_map(|it| &it.forwarders);
+    let mut views = activity.replicas.iter().flat_map(|it| &it.forwarders);
     let replaces_it = |view: Refreshable| !view.appends && view.to.as_ref() == Some(target);
     let view = views.find(|it| Refreshable::of(&it.clause).is_some_and(replaces_it));
     view.map_or(Ok(()), |it| Err(must_stay_plain(&it.name)))

@@ -70,7 +70,7 @@ pub(crate) fn tables_around(
     inlets: &Inlets,
     activity: &ActivityAnswer,
 ) -> Vec<TableName> {
-    let views = activity.members.iter().flat_map(|it| &it.forwarders);
+    let views = activity.replicas.iter().flat_map(|it| &it.forwarders);
     let refreshable = views.filter(|it| Refreshable::of(&it.clause).is_some()).map(|it| &it.name);
     let mut all = BTreeSet::from_iter(inlets.tables().cloned().chain(inlets.next_after(target)));
     all.extend(BTreeSet::from_iter(refreshable).into_iter().flat_map(|view| inlets.filled_by(view)));
@@ -284,7 +284,7 @@ pub(crate) fn logged_warning(users: &BTreeSet<String>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::admission::activity::{Forwarder, MemberActivity};
+    use crate::admission::activity::{Forwarder, ReplicaActivity};
     use crate::rebuild::method::copies::PlainCopy;
 
     fn named(table: &str) -> TableName {
@@ -295,7 +295,7 @@ mod tests {
     fn objection_to_group(group: &str) -> Option<Finding> {
         let uuids =
             [1, 2].map(|it| ServerUuid::parse(&format!("00000000-0000-0000-0000-00000000000{it}")).unwrap());
-        let mut activity = MemberActivity::idle(uuids[0].clone());
+        let mut activity = ReplicaActivity::idle(uuids[0].clone());
         activity.triggers.push((named("queue"), named("v")));
         activity
             .forwarders

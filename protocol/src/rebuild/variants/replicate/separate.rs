@@ -1,5 +1,6 @@
 //! Finds every table whose rows each replica keeps for itself, for `replicate DATABASE` and `doctor` (Y-21).
 
+use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::sql::refreshable::Refreshable;
 use crate::types::identity::is_beside_target;
@@ -104,13 +105,13 @@ pub(super) fn is_local(engine: &str) -> bool {
 }
 
 fn is_plain(engine: &str) -> bool {
-    engine.ends_with("MergeTree") && !engine.starts_with("Replicated") && !engine.starts_with("Shared")
+    engine.is_merge_tree() && !engine.is_replicated() && !engine.starts_with("Shared")
 }
 
 /// Gives the separate ones among the tables of all servers, by name, without the operator's own.
 pub fn among(listed: &[Listed]) -> Vec<Separate> {
     let (mut views_of_inner, mut refreshed) = (BTreeMap::new(), BTreeSet::new());
-    for view in listed.iter().filter(|it| it.engine == "MaterializedView") {
+    for view in listed.iter().filter(|it| it.engine.is_materialized_view()) {
         for table in [format!(".inner_id.{}", view.uuid), format!(".inner.{}", view.name)] {
             views_of_inner.insert(TableName { database: view.database.clone(), table }, view.table_name());
         }

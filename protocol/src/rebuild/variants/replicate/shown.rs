@@ -6,6 +6,7 @@ use crate::admission::activity::{Inlets, table_of_call};
 use crate::admission::preflight::Definition;
 use crate::admission::preflight::aftermath::{readers_of, reads};
 use crate::observation::rebuild::{Server, Table};
+use crate::sql::engine::EngineName;
 use crate::sql::lexer::{Token, lex};
 use crate::sql::parse::TableName;
 use crate::sql::refreshable::Refreshable;
@@ -37,7 +38,7 @@ impl Shown {
     ) -> Self {
         // A SELECT from a materialized view reads the table that the view fills.
         let fills_it = |it: &&Definition| {
-            it.engine == "MaterializedView" && inlets.after(&it.name).any(|to| to == target)
+            it.engine.is_materialized_view() && inlets.after(&it.name).any(|to| to == target)
         };
         let mut open = Vec::from_iter(definitions.iter().filter(fills_it).map(|it| it.name.clone()));
         open.push(target.clone());
@@ -102,7 +103,7 @@ fn is_shared(table: &Table) -> bool {
         }
         _ => None,
     });
-    let engine = if table.engine == "MaterializedView" { inner_engine } else { Some(&table.engine) };
+    let engine = if table.engine.is_materialized_view() { inner_engine } else { Some(&table.engine) };
     engine.is_some_and(|it| !is_local(it) && !["Null", "Buffer", "Alias"].contains(&it.as_str()))
 }
 

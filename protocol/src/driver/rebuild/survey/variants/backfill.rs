@@ -20,6 +20,7 @@ use crate::rebuild::table::side::Structure;
 use crate::rebuild::variants::backfill::{Backfill, View, all_at_once, check_text, refused};
 use crate::record::rebuild::Route;
 use crate::sql::distributed::Distributed;
+use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -42,7 +43,7 @@ pub(in crate::driver::rebuild::survey) fn routes(
     if !request.flow.origin.runs_views() {
         return Ok(Vec::new());
     }
-    let forwarders = Vec::from_iter(activity.members.iter().flat_map(|it| &it.forwarders));
+    let forwarders = Vec::from_iter(activity.replicas.iter().flat_map(|it| &it.forwarders));
     let stores = |table: &TableName| forwarders.iter().all(|it| it.name != *table);
     let mut routes = Vec::new();
     let views = forwarders.iter().filter(|it| it.clause.starts_with("CREATE MATERIALIZED VIEW"));
@@ -77,7 +78,7 @@ fn route(
     request.check_access("backfill", view)?;
     let through = inlets.after(view).find(|it| !inlets.is_end(it));
     if let Some(table) = through {
-        let mut forwarders = activity.members.iter().flat_map(|it| &it.forwarders);
+        let mut forwarders = activity.replicas.iter().flat_map(|it| &it.forwarders);
         let is_distributed =
             forwarders.any(|it| it.name == *table && Distributed::of_engine(&it.clause).is_some());
         if !is_distributed || inlets.after(view).count() > 1 {
@@ -86,7 +87,7 @@ fn route(
         }
         request.check_access("backfill", table)?;
     }
-    let mut triggers = activity.members.iter().flat_map(|it| &it.triggers);
+    let mut triggers = activity.replicas.iter().flat_map(|it| &it.triggers);
     let (source, _) = triggers.find(|(_, fired)| fired == view).ok_or_else(|| {
         refused(view, "no insert fires it; a refreshable view needs SYSTEM REFRESH VIEW instead")
     })?;
@@ -241,7 +242,7 @@ pub(in crate::driver::rebuild::survey) async fn lookups(
         let snapshot = port.snapshot(&ask).await.whole()?;
         readers = snapshot.among(&ask.others).iter().map(|(_, it)| (*it).clone()).collect();
         found.extend(readers.iter().map(|it| it.name.clone()));
-        readers.retain(|it| !it.engine.ends_with("MergeTree"));
+        readers.retain(|it| !it.engine.is_merge_tree());
     }
 }
 
@@ -254,7 +255,7 @@ fn everywhere<'a>(route: &Route, pairs: &[Pair<'a>]) -> Result<(&'a str, &'a Tab
         text.zip(server.named(name)).ok_or_else(|| refused(view, missing))
     };
     let (text, source) = on(pairs[0].server)?;
-    if !source.engine.ends_with("MergeTree") {
+    if !source.engine.is_merge_tree() {
         let why = format!(
             "its source {} is a {} table, which does not keep the inserted rows; let the view read a local MergeTree table that has them",
             name.table, source.engine

@@ -7,6 +7,7 @@ use crate::observation::rebuild::{Both, SnapshotRequest, Table};
 use crate::rebuild::method::sharding::{Neighbours, Sharding};
 use crate::rebuild::method::{Method, Terms};
 use crate::rebuild::table::side::{Family, Side, Structure};
+use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::risk::Risk;
@@ -39,7 +40,7 @@ pub(super) async fn warnings(
     }
     let mut judged = Vec::from_iter(followers.iter().take(JUDGED_MAX).cloned());
     // More tables lead into a view's target than into its source, so sources come first.
-    judged.sort_by_cached_key(|it| Inlets::of(it.clone(), &scene.activity.members).tables().count());
+    judged.sort_by_cached_key(|it| Inlets::of(it.clone(), &scene.activity.replicas).tables().count());
     let lines = judge(scene, neighbours, &judged).await;
     let lines = lines
         .unwrap_or_else(|why| vec![format!("the tables that must follow were not judged: {}", why.message)]);
@@ -51,13 +52,13 @@ pub(super) async fn warnings(
 
 /// The tables that views fill on the shard of the target's rows, also through other tables.
 fn fed<P>(scene: &Scene<'_, P>) -> BTreeSet<TableName> {
-    let members = &scene.activity.members;
+    let replicas = &scene.activity.replicas;
     let forwards =
-        |table: &TableName| members.iter().flat_map(|it| &it.forwarders).any(|it| it.name == *table);
+        |table: &TableName| replicas.iter().flat_map(|it| &it.forwarders).any(|it| it.name == *table);
     let (mut found, mut open) = (BTreeSet::new(), scene.inlets.fed_by_end());
     while let Some(table) = open.pop_first().filter(|_| found.len() < JUDGED_MAX) {
         if found.insert(table.clone()) && !forwards(&table) {
-            open.extend(Inlets::of(table, members).fed_by_end());
+            open.extend(Inlets::of(table, replicas).fed_by_end());
         }
     }
     found
@@ -123,7 +124,7 @@ fn movable(
 ) -> Result<Side, String> {
     let structure =
         |name: &TableName| structures.get(name).ok_or("this namespace has no access to its database");
-    if table.engine == "MaterializedView" {
+    if table.engine.is_materialized_view() {
         return Err("it is a view without TO; the command backfill prints how to give it a table".into());
     }
     let own = structure(&table.name)?;

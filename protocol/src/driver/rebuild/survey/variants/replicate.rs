@@ -208,9 +208,9 @@ pub(in crate::driver::rebuild) async fn check_copies(
     if tables.iter().any(|(_, it)| it.name_instead(&names.cluster).is_some()) {
         return Ok(());
     }
-    let answer = port.catalog().members(&admission_ask(names)).await;
-    let members = inventory(&names.cluster, true, &answer)?;
-    check_database(&names.database, &members, &answer)?;
-    check_keeper_paths(&tables, &Copies::of(&members, |_| 0))?;
+    let answer = port.catalog().replicas(&admission_ask(names)).await;
+    let replicas = inventory(&names.cluster, true, &answer)?;
+    check_database(&names.database, &replicas, &answer)?;
+    check_keeper_paths(&tables, &Copies::of(&replicas, |_| 0))?;
     definition::check_copies(&target, snapshot)
 }

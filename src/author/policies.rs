@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 /// A row policy that applies to the login.
 #[derive(Debug, Clone, Deserialize)]
-pub(in crate::diff) struct Policy {
+pub(crate) struct Policy {
     pub name: String,
     database: String,
     /// It is empty in a policy for a whole database.
@@ -22,7 +22,7 @@ impl Policy {
 }
 
 /// Gives a policy that may hide rows of the table. A view may read any table, so it is given as none.
-pub(in crate::diff) fn hiding<'a>(policies: &'a [Policy], table: Option<&TableName>) -> Option<&'a Policy> {
+pub(crate) fn hiding<'a>(policies: &'a [Policy], table: Option<&TableName>) -> Option<&'a Policy> {
     policies.iter().find(|policy| {
         let (database, name) =
             table.map_or((&policy.database, &policy.table), |it| (&it.database, &it.table));
@@ -34,7 +34,7 @@ pub(in crate::diff) fn hiding<'a>(policies: &'a [Policy], table: Option<&TableNa
 }
 
 /// Whether this line of SHOW GRANTS takes the right to see some tables of the database away.
-pub(in crate::diff) fn hides_tables(line: &str, database: &str) -> bool {
+pub(crate) fn hides_tables(line: &str, database: &str) -> bool {
     let tokens = tokenize(line).unwrap_or_default();
     let is = |token: &Token, words: &[&str]| matches!(token, Token::Word(it) | Token::Quoted(it) if words.contains(&it.as_str()));
     let revokes_reads = tokens.first().is_some_and(|it| is(it, &["REVOKE"]))

@@ -5,9 +5,10 @@ use super::rules::fit::Column;
 use super::rules::marks::{Marks, Part};
 use super::rules::object::Object;
 use super::rules::writers::inlets;
-use crate::diff::{Cluster, Listed, Reach, SERVER, Server, Site};
-use crate::loader::Error::{Refused, Unavailable};
-use crate::loader::{Backlog, Session};
+use crate::author::Error::{Refused, Unavailable};
+use crate::author::{Cluster, Reach, SERVER, Server, Session, Site};
+use crate::diff::Listed;
+use crate::loader::Backlog;
 use crate::wait::Wait;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
@@ -26,7 +27,7 @@ pub(super) const POLL_MS: u64 = 200;
 /// From this version on, only a login with SHOW USERS sees the asynchronous inserts of other users.
 const HIDES_INSERTS: [u32; 3] = [25, 8, 20];
 
-pub(super) struct End {
+pub(super) struct Endpoint {
     pub database: String,
     /// It reads only the server of the URL.
     pub site: Site,
@@ -41,7 +42,7 @@ pub(super) struct Named {
     pub name: String,
 }
 
-impl End {
+impl Endpoint {
     /// `option` is the one that gives the URL.
     pub(super) async fn connect(
         session: Session,
@@ -61,9 +62,9 @@ impl End {
             let version = plain.rows::<Named>("SELECT version() AS name", &[]).await?;
             let version =
                 version.iter().flat_map(|it| it.name.split('.')).filter_map(|it| it.parse().ok()).collect();
-            let end = Self { database: database.to_owned(), site, own, all, version };
-            end.check_sees_inserts().await?;
-            Ok(end)
+            let endpoint = Self { database: database.to_owned(), site, own, all, version };
+            endpoint.check_sees_inserts().await?;
+            Ok(endpoint)
         };
         connected.await.map_err(|error| error.within(option))
     }

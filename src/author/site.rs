@@ -1,13 +1,12 @@
 //! One URL and one login: which clusters its server is in, and how far the login's running reads have come.
 
+use super::Error::{self, Refused};
 use super::Result;
-use super::cluster::Cluster;
-use super::rules::clusters::{Member, choose};
-use super::rules::policies::hides_tables;
-use super::rules::sql::SERVER;
+use super::Session;
+use super::cluster::{Cluster, SERVER};
+use super::policies::hides_tables;
 use super::settings::FIRST;
-use crate::loader::Error::{self, Refused};
-use crate::loader::Session;
+use super::topology::{Replica, choose};
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
 use std::cell::RefCell;
@@ -37,12 +36,12 @@ struct Login {
 
 pub(crate) struct Site {
     session: Rc<Session>,
-    pub(super) reach: Reach,
+    pub(crate) reach: Reach,
     login: Login,
-    members: Vec<Member>,
+    replicas: Vec<Replica>,
     clusters: RefCell<BTreeMap<Option<String>, Rc<Cluster>>>,
     /// The id of each long read begins with it.
-    pub(super) tag: String,
+    pub(crate) tag: String,
     begun: Instant,
 }
 
@@ -65,7 +64,7 @@ impl Site {
             }
             Err(error) => return Err(error),
         };
-        let mut members = Vec::new();
+        let mut replicas = Vec::new();
         if !reach.is_local {
             let sql = format!(
                 "SELECT cluster, shard_num AS shard, replica_num AS replica, concat(host_name, ':', toString(port)) AS address, \
@@ -75,14 +74,14 @@ impl Site {
             let unlisted = |error: Error| {
                 error.within("cannot tell whether there are other shards, which --local would ignore")
             };
-            members = session.rows(&sql, &[]).await.map_err(unlisted)?;
+            replicas = session.rows(&sql, &[]).await.map_err(unlisted)?;
         }
         let tag = format!("diff-{:016x}", rand::random::<u64>());
         Ok(Self {
             session: Rc::new(session),
             reach,
             login,
-            members,
+            replicas,
             clusters: RefCell::default(),
             tag,
             begun: Instant::now(),
@@ -95,7 +94,7 @@ impl Site {
             session: Rc::clone(&self.session),
             reach: Reach { is_local: true, ..self.reach.clone() },
             login: self.login.clone(),
-            members: Vec::new(),
+            replicas: Vec::new(),
             clusters: RefCell::default(),
             tag: self.tag.clone(),
             begun: self.begun,
@@ -103,15 +102,15 @@ impl Site {
     }
 
     /// It is the server's time at the start.
-    pub(super) fn now_seconds(&self) -> u64 {
+    pub(crate) fn now_seconds(&self) -> u64 {
         self.login.now_seconds
     }
 
-    pub(super) fn age(&self) -> Duration {
+    pub(crate) fn age(&self) -> Duration {
         self.begun.elapsed()
     }
 
-    pub(super) fn label(&self) -> &str {
+    pub(crate) fn label(&self) -> &str {
         self.session.label()
     }
 
@@ -119,11 +118,11 @@ impl Site {
     pub(crate) async fn cluster(&self, database: &str, preferred: Option<&str>) -> Result<Rc<Cluster>> {
         let option = self.reach.cluster_option;
         let name = match self.reach.cluster.as_deref().filter(|_| !self.reach.is_local) {
-            Some(name) if self.members.iter().all(|it| it.cluster != name) => {
+            Some(name) if self.replicas.iter().all(|it| it.cluster != name) => {
                 return Err(Refused(format!("{option}: {} has no cluster {name}", self.session.label())));
             }
             Some(name) => Some(name),
-            None => choose(&self.members, database, preferred).map_err(|why| {
+            None => choose(&self.replicas, database, preferred).map_err(|why| {
                 Refused(format!(
                     "{}: {why}. Choose one with {option}{}",
                     self.session.label(),
@@ -135,9 +134,9 @@ impl Site {
         if let Some(known) = self.clusters.borrow().get(&key) {
             return Ok(Rc::clone(known));
         }
-        let members = Vec::from_iter(self.members.iter().filter(|it| Some(it.cluster.as_str()) == name));
+        let replicas = Vec::from_iter(self.replicas.iter().filter(|it| Some(it.cluster.as_str()) == name));
         let cluster = Rc::new(
-            Cluster::survey(Rc::clone(&self.session), &members, self.login.server, self.reach.max_threads)
+            Cluster::survey(Rc::clone(&self.session), &replicas, self.login.server, self.reach.max_threads)
                 .await?,
         );
         self.clusters.borrow_mut().insert(key, Rc::clone(&cluster));

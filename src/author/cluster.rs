@@ -1,18 +1,19 @@
 //! The servers over which a table is spread. Every query goes to one URL, whose server passes it on to the others.
 
+use super::Error::{self, Refused, Unavailable};
 use super::Result;
-use super::rules::clusters::Member;
-use super::rules::policies::Policy;
-use super::rules::sql::SERVER;
+use super::Session;
+use super::policies::Policy;
 use super::settings::{self, FIRST};
-use crate::loader::Error::{self, Refused, Unavailable};
-use crate::loader::Session;
+use super::topology::Replica;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+/// This number tells a server from all others, also from one whose disk was cloned.
+pub(crate) const SERVER: &str = "cityHash64(toString(serverUUID()), hostName(), tcpPort())";
 /// The policies that apply to the login, by its name or by one of its roles.
 const POLICIES: &str = "WITH arrayPushBack(enabledRoles(), currentUser()) AS names \
     SELECT short_name AS name, database, table, toBool(ifNull(select_filter, '1') IN ('1', 'true')) AS lets_all_pass, \
@@ -44,26 +45,26 @@ pub(crate) struct Cluster {
     pub name: Option<String>,
     /// These have answered, and are ordered by shard and replica.
     pub servers: Vec<Server>,
-    pub(super) silent: Vec<Member>,
+    pub(crate) silent: Vec<Replica>,
     /// It is the SETTINGS clause of every query, without that word.
     pub settings: String,
     /// It is none if the login may not list them.
-    pub(super) policies: Option<BTreeMap<u64, Vec<Policy>>>,
+    pub(crate) policies: Option<BTreeMap<u64, Vec<Policy>>>,
 }
 
 impl Cluster {
     /// `members` is empty for only the server of the URL, whose id is `own`.
-    pub(super) async fn survey(
+    pub(crate) async fn survey(
         session: Rc<Session>,
-        members: &[&Member],
+        replicas: &[&Replica],
         own: u64,
         max_threads: Option<u32>,
     ) -> Result<Self> {
         let mut cluster = Self {
             session,
-            name: members.first().map(|it| it.cluster.clone()),
+            name: replicas.first().map(|it| it.cluster.clone()),
             servers: Vec::new(),
-            silent: Vec::from_iter(members.iter().copied().cloned()),
+            silent: Vec::from_iter(replicas.iter().copied().cloned()),
             settings: FIRST.to_owned(),
             policies: None,
         };
@@ -101,12 +102,12 @@ impl Cluster {
                         "{address} does not find itself in the cluster {name}, or has another place in it"
                     ))
                 };
-                let member = cluster.silent.remove(at.ok_or_else(lost)?);
-                (server.address, server.shard) = (member.address, member.shard);
+                let replica = cluster.silent.remove(at.ok_or_else(lost)?);
+                (server.address, server.shard) = (replica.address, replica.shard);
             }
             cluster.servers.push(server);
         }
-        cluster.servers.sort_by_key(|server| members.iter().position(|it| it.address == server.address));
+        cluster.servers.sort_by_key(|server| replicas.iter().position(|it| it.address == server.address));
         cluster.settings = settings::clause(
             |name| facts.values().flatten().all(|it| it.settings.contains(name)),
             max_threads,
@@ -139,9 +140,9 @@ impl Cluster {
             "SELECT {SERVER} AS id, groupArray(formatRowNoNewline('JSONEachRow', *)) AS rows FROM ({select}) SETTINGS {settings}"
         );
         if let Some(name) = &self.name {
-            let name = literal(name);
             sql = format!(
-                "SELECT * FROM clusterAllReplicas({name}, view({sql})) SETTINGS {settings}, skip_unavailable_shards = {skips}"
+                "{} SETTINGS {settings}, skip_unavailable_shards = {skips}",
+                on_each_replica(name, &sql)
             );
         }
         let mut answers = BTreeMap::new();
@@ -163,6 +164,11 @@ impl Cluster {
             None => Ok(answers),
         }
     }
+}
+
+/// Gives a query that has the rows which `select` gives on each replica of the cluster.
+pub(crate) fn on_each_replica(cluster: &str, select: &str) -> String {
+    format!("SELECT * FROM clusterAllReplicas({}, view({select}))", literal(cluster))
 }
 
 #[derive(Deserialize, PartialEq)]

@@ -1,19 +1,19 @@
-//! The HTTP endpoint of each member. `system.clusters` has only native ports, so each URL is derived and then asked who it is.
+//! The HTTP endpoint of each replica. `system.clusters` has only native ports, so each URL is derived and then asked who it is.
 
 use super::Given;
 use super::login::{Address, ip, is_loopback};
 use crate::clickhouse::catalog::probe::{ServerProbe, probe};
 use crate::clickhouse::catalog::survey::KnownCluster;
-use crate::cluster_access::discovery::{member_endpoint, official_pod};
+use crate::cluster_access::discovery::{official_pod, replica_endpoint};
 use futures::future::join_all;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::inventory::{ClusterRow, row_name};
 
-/// One member of the cluster.
-pub(super) struct Member {
+/// One replica of the cluster.
+pub(super) struct Replica {
     pub(super) row: ClusterRow,
     pub(super) address: Address,
-    /// The server that answered there as this member, or why none did.
+    /// The server that answered there as this replica, or why none did.
     pub(super) server: Result<ServerProbe, String>,
 }
 
@@ -31,17 +31,17 @@ fn place(row: &ClusterRow) -> (u32, u32, &str, u16) {
     (row.shard, row.replica, &row.host, row.port)
 }
 
-/// B-1: a server is the member whose row it takes for its own.
+/// B-1: a server is the replica whose row it takes for its own.
 fn is(server: &ServerProbe, row: &ClusterRow) -> bool {
     server.view.iter().filter(|own| own.is_local).map(place).eq([place(row)])
 }
 
 impl Search<'_> {
-    /// Every member, in the cluster's order. A member that does not answer is kept, because the operator may reach what
+    /// Every replica, in the cluster's order. A replica that does not answer is kept, because the operator may reach what
     /// this machine cannot.
-    pub(super) async fn members(&self) -> Result<Vec<Member>, String> {
+    pub(super) async fn replicas(&self) -> Result<Vec<Replica>, String> {
         let mut stated: Vec<(&Address, ServerProbe)> = Vec::new();
-        for address in &self.given.members {
+        for address in &self.given.replicas {
             let server = self.ask(address).await?;
             let server =
                 server.map_err(|why| format!("--member {}", self.given.login.unanswered(address, why)))?;
@@ -56,19 +56,19 @@ impl Search<'_> {
             }
             stated.push((address, server));
         }
-        let members = self.cluster.rows.iter().map(|row| async {
+        let replicas = self.cluster.rows.iter().map(|row| async {
             match stated.iter().find(|(_, server)| is(server, row)) {
                 Some((address, server)) => {
-                    Ok(Member { row: row.clone(), address: (*address).clone(), server: Ok(server.clone()) })
+                    Ok(Replica { row: row.clone(), address: (*address).clone(), server: Ok(server.clone()) })
                 }
                 None => self.derive(row).await,
             }
         });
-        let members: Vec<Member> = join_all(members).await.into_iter().collect::<Result<_, _>>()?;
-        let shared = |it: &&Member| members.iter().filter(|other| other.address == it.address).count() > 1;
-        match members.iter().find(shared) {
-            Some(member) => Err(not_found(self.cluster, &member.row)),
-            None => Ok(members),
+        let replicas: Vec<Replica> = join_all(replicas).await.into_iter().collect::<Result<_, _>>()?;
+        let shared = |it: &&Replica| replicas.iter().filter(|other| other.address == it.address).count() > 1;
+        match replicas.iter().find(shared) {
+            Some(replica) => Err(not_found(self.cluster, &replica.row)),
+            None => Ok(replicas),
         }
     }
 
@@ -78,18 +78,18 @@ impl Search<'_> {
         Ok(probe(&connection).await.pop().map_or(Err(ReadFailure::Unavailable), |probe| probe.answer))
     }
 
-    async fn derive(&self, row: &ClusterRow) -> Result<Member, String> {
+    async fn derive(&self, row: &ClusterRow) -> Result<Replica, String> {
         let mut silent = None;
         for address in candidates(&self.given.endpoint, row, self.domain, self.ports) {
             match self.ask(&address).await? {
                 Ok(server) if is(&server, row) => {
-                    return Ok(Member { row: row.clone(), address, server: Ok(server) });
+                    return Ok(Replica { row: row.clone(), address, server: Ok(server) });
                 }
                 // Another server, or a load balancer.
                 Ok(_) | Err(ReadFailure::WrongServer) => {}
                 Err(failure) => {
                     let server = Err(self.given.login.unanswered(&address, failure));
-                    silent.get_or_insert(Member { row: row.clone(), address, server });
+                    silent.get_or_insert(Replica { row: row.clone(), address, server });
                 }
             }
         }
@@ -104,7 +104,7 @@ fn not_found(cluster: &KnownCluster, row: &ClusterRow) -> String {
     )
 }
 
-/// Where a member may listen, likeliest first. The password goes to these, so they have only the cluster's own hosts or their
+/// Where a replica may listen, likeliest first. The password goes to these, so they have only the cluster's own hosts or their
 /// pods, ports that it reported or that the user gave, and the user's scheme.
 fn candidates(given: &Address, row: &ClusterRow, domain: Option<&str>, ports: &[(u16, u16)]) -> Vec<Address> {
     let host = match domain {
@@ -127,13 +127,13 @@ fn candidates(given: &Address, row: &ClusterRow, domain: Option<&str>, ports: &[
     found
 }
 
-/// `discovery.endpoint`, and the narrowest template that gives every member its address.
-pub(super) fn discovery(given: &Address, members: &[Member]) -> Option<(String, String)> {
-    let first = &members.first()?.address;
+/// `discovery.endpoint`, and the narrowest template that gives every replica its address.
+pub(super) fn discovery(given: &Address, replicas: &[Replica]) -> Option<(String, String)> {
+    let first = &replicas.first()?.address;
     let domains = first.host.match_indices('.').filter(|_| ip(&first.host).is_none());
     let domains = domains.map(|(at, _)| &first.host[at..]).chain([""]);
     let fits = |template: &String| {
-        members.iter().all(|it| member_endpoint(template, &it.row).as_ref() == Some(&it.address.endpoint))
+        replicas.iter().all(|it| replica_endpoint(template, &it.row).as_ref() == Some(&it.address.endpoint))
     };
     let template =
         domains.map(|domain| format!("{}://{{host}}{domain}:{}", first.scheme(), first.port)).find(fits)?;
@@ -168,7 +168,7 @@ mod tests {
     fn a_server_of_the_official_operator_is_reached_under_the_name_of_its_pod() {
         const DOMAIN: &str = "db-clickhouse-headless.ch.svc.cluster.local:8443";
         let given = Address::parse("", &format!("https://{DOMAIN}")).unwrap();
-        let member = |index: u32| {
+        let replica = |index: u32| {
             let row = ClusterRow {
                 shard: 1,
                 replica: index + 1,
@@ -179,9 +179,9 @@ mod tests {
             };
             let address = candidates(&given, &row, None, &[]).remove(0);
             assert_eq!(address.to_string(), format!("https://db-clickhouse-0-{index}-0.{DOMAIN}"));
-            Member { row, address, server: Err(String::new()) }
+            Replica { row, address, server: Err(String::new()) }
         };
-        let (_, template) = discovery(&given, &[member(0), member(1)]).unwrap();
+        let (_, template) = discovery(&given, &[replica(0), replica(1)]).unwrap();
         assert_eq!(template, format!("https://{{host}}.{DOMAIN}"));
     }
 

@@ -1,12 +1,33 @@
-//! The settings with which a read returns the same whatever the login's profile says.
+//! The settings with which a statement has the same result whatever the login's profile says.
 //!
-//! They stand in the SQL, because a server does not pass on a setting of the URL that has its default value. Limits that throw an
-//! error are the platform's to set, and are not here.
+//! Every statement has [`all_or_nothing`] in its URL. A read that other servers take part in has [`FIRST`] or [`clause`] in its SQL,
+//! because a server does not pass on a setting of the URL that has its default value. Limits that throw an error are the
+//! platform's to set, and are not here.
 
 use publication_protocol::sql::quoting::literal;
 
-/// These are enough to ask each server which of the others it knows.
-pub(super) const FIRST: &str = "limit = 0, offset = 0, additional_table_filters = {}, additional_result_filter = '', \
+const WHOLE: &[(&str, &str)] = &[
+    ("wait_end_of_query", "1"),
+    ("http_write_exception_in_output_format", "0"),
+    ("limit", "0"),
+    ("offset", "0"),
+    ("skip_unavailable_shards", "0"),
+    ("use_query_cache", "0"),
+    ("distributed_ddl_output_mode", "throw"),
+    ("distributed_ddl_task_timeout", "60"),
+];
+pub(super) const AS_JSON: &[(&str, &str)] = &[
+    ("default_format", "JSONEachRow"),
+    ("output_format_json_quote_64bit_integers", "0"),
+    ("output_format_json_array_of_rows", "0"),
+    ("extremes", "0"),
+];
+/// For our own reads. The author's query keeps what the profile says.
+pub(crate) const PLAIN_AGGREGATES: &[(&str, &str)] =
+    &[("aggregate_functions_null_for_empty", "0"), ("empty_result_for_aggregation_by_empty_set", "0")];
+
+/// Every supported server knows these. They are enough to read system tables.
+pub(crate) const FIRST: &str = "limit = 0, offset = 0, additional_table_filters = {}, additional_result_filter = '', \
     aggregate_functions_null_for_empty = 0, empty_result_for_aggregation_by_empty_set = 0, prefer_column_name_to_alias = 0, \
     connections_with_failover_max_tries = 1, use_query_cache = 0, output_format_json_quote_64bit_integers = 0";
 
@@ -90,6 +111,11 @@ const OTHERS: &[(&str, &str)] = &[
     ("bool_true_representation", "'true'"),
     ("bool_false_representation", "'false'"),
 ];
+
+/// With these, a statement does all of its work or fails.
+pub(super) fn all_or_nothing<'a>() -> impl Iterator<Item = (&'a str, &'a str)> {
+    WHOLE.iter().copied().chain(THROWING.iter().map(|name| (*name, "throw")))
+}
 
 fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
     let with = |names: &'static [&'static str], value| names.iter().map(move |name| (*name, value));

@@ -6,7 +6,7 @@ use super::inventory::ClusterRow;
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
-/// How members are read.
+/// How replicas are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Scope {
     /// Through `clusterAllReplicas` with `skip_unavailable_shards=0`: all or nothing (B-2).
@@ -15,10 +15,9 @@ pub enum Scope {
     Each,
 }
 
-/// What to read of every member.
+/// What to read of every replica.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct MembersAsk {
-    /// How.
+pub struct ReplicasAsk {
     pub scope: Scope,
     /// Cluster name.
     pub cluster: String,
@@ -32,26 +31,19 @@ pub struct MembersAsk {
     pub count_of: Option<String>,
 }
 
-/// Replication health of one table on one member (B-8).
+/// Replication health of one table on one replica (B-8).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Health {
-    /// `is_readonly`.
     pub readonly: bool,
-    /// `is_session_expired`.
     pub session_expired: bool,
     /// `queue_size` without `merges_in_queue`: a replica that has only merges left has all its data (N-1).
     pub queue_size: u64,
     /// `lost_part_count`.
     pub lost_parts: u64,
-    /// `parts_to_check`.
     pub parts_to_check: u64,
-    /// `active_replicas`.
     pub active_replicas: u64,
-    /// `total_replicas`.
     pub total_replicas: u64,
-    /// `log_max_index`.
     pub log_max_index: u64,
-    /// `log_pointer`.
     pub log_pointer: u64,
     /// `zookeeper_exception` is not empty.
     pub keeper_exception: bool,
@@ -59,12 +51,10 @@ pub struct Health {
     pub unfinished_mutations: u64,
 }
 
-/// What one member answered.
+/// What one replica answered.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct MemberAnswer {
-    /// Who.
+pub struct ReplicaAnswer {
     pub server_uuid: ServerUuid,
-    /// `version()`.
     pub server_version: String,
     /// Its own `system.clusters`.
     pub view: Vec<ClusterRow>,
@@ -78,11 +68,11 @@ pub struct MemberAnswer {
     pub count: Option<u64>,
 }
 
-/// What all members answered.
+/// What all replicas answered.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
-pub struct MembersAnswer {
+pub struct ReplicasAnswer {
     /// Every answer, duplicates kept: one server answering twice must be seen (B-2).
-    pub members: Vec<MemberAnswer>,
+    pub replicas: Vec<ReplicaAnswer>,
     /// Endpoints that gave nothing, with why; labels are host and port.
     pub failures: Vec<(String, ReadFailure)>,
 }

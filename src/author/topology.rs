@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A row of `system.clusters`.
 #[derive(Debug, Clone, Deserialize)]
-pub(in crate::diff) struct Member {
+pub(crate) struct Replica {
     pub cluster: String,
     pub shard: u32,
     pub replica: u32,
@@ -18,32 +18,32 @@ pub(in crate::diff) struct Member {
 }
 
 /// Gives the cluster of the database's tables, or none if the server is alone. `preferred` is that of a Distributed table.
-pub(in crate::diff) fn choose<'a>(
-    all: &'a [Member],
+pub(crate) fn choose<'a>(
+    all: &'a [Replica],
     database: &str,
     preferred: Option<&str>,
 ) -> Result<Option<&'a str>, String> {
-    let mut clusters = BTreeMap::<&str, Vec<&Member>>::new();
-    for member in all.iter().filter(|it| !it.of_database || it.cluster == database) {
-        clusters.entry(&member.cluster).or_default().push(member);
+    let mut clusters = BTreeMap::<&str, Vec<&Replica>>::new();
+    for replica in all.iter().filter(|it| !it.of_database || it.cluster == database) {
+        clusters.entry(&replica.cluster).or_default().push(replica);
     }
     if let Some((name, _)) = preferred.and_then(|name| clusters.get_key_value(name)) {
         return Ok(Some(name));
     }
     // ClickHouse's stock configuration has a cluster of only the server itself.
     let is_in_any = clusters.values().flatten().any(|it| it.is_local);
-    clusters.retain(|_, members| members.len() > 1);
+    clusters.retain(|_, replicas| replicas.len() > 1);
     let listed = Vec::from_iter(clusters.keys().copied()).join(", ");
     if !is_in_any && !clusters.is_empty() {
         return Err(format!("the server does not find itself in any of its clusters ({listed})"));
     }
-    clusters.retain(|_, members| members.iter().any(|it| it.is_local));
+    clusters.retain(|_, replicas| replicas.iter().any(|it| it.is_local));
     let rank =
-        |name: &str, members: &[&Member]| (!members[0].of_database, GENERATED_CLUSTERS.contains(&name));
-    let best = clusters.iter().map(|(name, members)| rank(name, members)).min();
-    clusters.retain(|name, members| Some(rank(name, members)) == best);
+        |name: &str, replicas: &[&Replica]| (!replicas[0].of_database, GENERATED_CLUSTERS.contains(&name));
+    let best = clusters.iter().map(|(name, replicas)| rank(name, replicas)).min();
+    clusters.retain(|name, replicas| Some(rank(name, replicas)) == best);
     let layout =
-        |members: &Vec<&'a Member>| BTreeSet::from_iter(members.iter().map(|it| (it.shard, &it.address)));
+        |replicas: &Vec<&'a Replica>| BTreeSet::from_iter(replicas.iter().map(|it| (it.shard, &it.address)));
     if BTreeSet::from_iter(clusters.values().map(layout)).len() > 1 {
         let names = Vec::from_iter(clusters.keys().copied()).join(", ");
         return Err(format!("the server is in several clusters ({names})"));
@@ -58,7 +58,7 @@ mod tests {
     /// Each cluster has its name, and the shard of each host. The server is the host `a`, and the cluster `shop` is a database's.
     fn chosen(clusters: &[(&str, &[(u32, &str)])], database: &str) -> Result<Option<String>, String> {
         let all = Vec::from_iter(clusters.iter().flat_map(|(name, hosts)| {
-            hosts.iter().map(|(shard, host)| Member {
+            hosts.iter().map(|(shard, host)| Replica {
                 cluster: (*name).to_owned(),
                 shard: *shard,
                 replica: 1,

@@ -4,8 +4,8 @@
 //! released. The ids of a run's queries begin with the database's prefix, and then with the time at which the run began.
 
 use super::Result;
-use super::end::{End, Named, POLL_MS};
-use crate::loader::Error::Refused;
+use super::endpoint::{Endpoint, Named, POLL_MS};
+use crate::author::Error::Refused;
 use crate::wait::Wait;
 use futures::stream::{StreamExt, poll_fn};
 use publication_protocol::sql::quoting::literal;
@@ -24,12 +24,12 @@ pub(super) const COPY: &str = "copy";
 /// Of two runs that start together, the older one waits this many beats for the other to give way.
 const BEATS_OF_PATIENCE: usize = 4;
 
-pub(super) struct Turn {
+pub(super) struct ImportLock {
     prefix: String,
     own: String,
 }
 
-impl Turn {
+impl ImportLock {
     pub(super) fn new(database: &str) -> Self {
         let prefix = format!("import-{:.16}-", Canonical::new("import").text(database).digest().to_string());
         let begun = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
@@ -42,7 +42,7 @@ impl Turn {
     }
 
     /// Runs until it is dropped.
-    pub(super) async fn hold(&self, new: &End) -> Infallible {
+    pub(super) async fn hold(&self, new: &Endpoint) -> Infallible {
         let (session, mut beats) = (new.session().clone(), tokio::time::interval(BEAT));
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let sleep = async |_| {
@@ -60,7 +60,7 @@ impl Turn {
     }
 
     /// Refuses if another run is alive. Then it ends the INSERTs that killed runs have left, and waits for them.
-    pub(super) async fn take(&self, new: &End, tell: &dyn Fn(&str)) -> Result<()> {
+    pub(super) async fn take(&self, new: &Endpoint, tell: &dyn Fn(&str)) -> Result<()> {
         let (first, mut beats, mut has_told) = (self.others(new).await?, BTreeSet::new(), false);
         let (mut others, mut wait) = (first.clone(), Wait::every_ms(POLL_MS));
         while !others.is_empty() {
@@ -86,7 +86,7 @@ impl Turn {
     }
 
     /// Gives the ids of the queries of other runs, on all servers.
-    pub(super) async fn others(&self, new: &End) -> Result<Vec<String>> {
+    pub(super) async fn others(&self, new: &Endpoint) -> Result<Vec<String>> {
         let select = format!("SELECT query_id AS name FROM system.processes WHERE {}", self.of_others());
         Ok(new.all.ask::<Named>(&select).await?.into_values().flatten().map(|it| it.name).collect())
     }
@@ -106,6 +106,6 @@ impl Turn {
 }
 
 /// A query on another replica, or of another user, is not reached. It ends when it has copied its partition.
-pub(super) async fn kill(new: &End, condition: &str) {
+pub(super) async fn kill(new: &Endpoint, condition: &str) {
     let _ = new.session().execute(&format!("KILL QUERY WHERE {condition} SYNC"), &[]).await;
 }

@@ -1,4 +1,4 @@
-//! What one look at a member says (B-2): every row is the answering server's own, or there is no evidence.
+//! What one look at a replica says (B-2): every row is the answering server's own, or there is no evidence.
 
 use crate::clickhouse::rows::{
     Attributed, CatalogRow, ClusterViewRow, CountRow, DatabaseRow, HealthRow, Held, LookRow, MutationRow,
@@ -11,11 +11,11 @@ use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{Replication, TableFact, TableRow, identify};
 use publication_protocol::observation::inventory::ClusterRow;
-use publication_protocol::observation::members::{Health, MemberAnswer, MembersAsk};
+use publication_protocol::observation::replicas::{Health, ReplicaAnswer, ReplicasAsk};
 use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
-/// How much of a member is read.
+/// How much of a replica is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Depth {
     Whole,
@@ -24,18 +24,18 @@ pub(super) enum Depth {
 }
 
 /// With the table whose health is wanted. An IN list must not be empty, and no table has an empty name.
-pub(super) fn names(ask: &MembersAsk) -> Vec<&str> {
+pub(super) fn names(ask: &ReplicasAsk) -> Vec<&str> {
     let mut names = Vec::from_iter(ask.names.iter().map(String::as_str));
     let health_of = ask.health_of.as_deref().unwrap_or_default();
     names.extend((!names.contains(&health_of)).then_some(health_of));
     names
 }
 
-/// What [`sql::look`] gives, at the member's own endpoint and for less.
+/// What [`sql::look`] gives, at the replica's own endpoint and for less.
 pub(super) async fn look(
     connection: &Connection,
     endpoint: &Endpoint,
-    ask: &MembersAsk,
+    ask: &ReplicasAsk,
     depth: Depth,
 ) -> Result<(ServerUuid, LookRow), ReadFailure> {
     let (database, names, health_of) = (ask.database.as_str(), names(ask), ask.health_of.as_deref());
@@ -77,21 +77,21 @@ pub(super) async fn look(
 /// One answer for each look, duplicates kept; counts are attributed by identity, never by order.
 pub(in crate::clickhouse) fn answers(
     connection: &Connection,
-    ask: &MembersAsk,
+    ask: &ReplicasAsk,
     looks: Vec<LookRow>,
     counts: &[CountRow],
-) -> Result<Vec<MemberAnswer>, ReadFailure> {
+) -> Result<Vec<ReplicaAnswer>, ReadFailure> {
     // A server that counted but gave no catalog came or went between two queries: no evidence.
     if counts.iter().any(|count| looks.iter().all(|look| look.server != count.server)) {
         return Err(ReadFailure::WrongServer);
     }
-    let mut answers: Vec<MemberAnswer> =
+    let mut answers: Vec<ReplicaAnswer> =
         looks.into_iter().map(|look| answer(ask, look, counts)).collect::<Result<_, _>>()?;
     answers.iter_mut().for_each(|answer| connection.accept(&mut answer.view));
     Ok(answers)
 }
 
-fn answer(ask: &MembersAsk, look: LookRow, counts: &[CountRow]) -> Result<MemberAnswer, ReadFailure> {
+fn answer(ask: &ReplicasAsk, look: LookRow, counts: &[CountRow]) -> Result<ReplicaAnswer, ReadFailure> {
     let LookRow { server, version, views, databases, tables, replication, health, mutations } = look;
     let views: Vec<ClusterViewRow> = own(&server, views)?;
     let databases: Vec<DatabaseRow> = own(&server, databases)?;
@@ -115,7 +115,7 @@ fn answer(ask: &MembersAsk, look: LookRow, counts: &[CountRow]) -> Result<Member
         unfinished_mutations,
         ..Health::default()
     });
-    Ok(MemberAnswer {
+    Ok(ReplicaAnswer {
         server_uuid: ServerUuid::parse(&server).ok_or(ReadFailure::Malformed)?,
         server_version: version,
         view: views.iter().map(cluster_row).collect(),
