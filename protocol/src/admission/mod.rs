@@ -252,11 +252,11 @@ impl<'a> Judge<'a> {
             let finding = Rule::B7.blocks(ErrorCode::CandidateInvalid, message);
             self.findings.push(finding.remedied(remedy));
         };
-        let mut replicas = BTreeSet::new();
+        let mut keeper_names = BTreeSet::new();
         for (replica, fact) in &facts {
             if let TableFact::Generation { identity, replica_name, .. } = fact
                 && identity.is_replicated()
-                && !replicas.insert((&identity.zookeeper_name, &identity.zookeeper_path, replica_name))
+                && !keeper_names.insert((&identity.zookeeper_name, &identity.zookeeper_path, replica_name))
             {
                 block(
                     format!("candidate: its replica name on {replica} is also used by another replica"),

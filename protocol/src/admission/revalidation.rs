@@ -77,8 +77,11 @@ pub fn revalidate(
 fn extra_replica(admitted: &Admitted, answer: &ReplicasAnswer) -> Option<Finding> {
     let groups = admitted.groups();
     groups.iter().find_map(|group| {
-        let own = answer.replicas.iter().filter(|its| group.iter().any(|m| m.server_uuid == its.server_uuid));
-        let found = own.filter_map(|m| m.health.as_ref()).map(|h| h.total_replicas).max()?;
+        let own = answer
+            .replicas
+            .iter()
+            .filter(|its| group.iter().any(|replica| replica.server_uuid == its.server_uuid));
+        let found = own.filter_map(|its| its.health.as_ref()).map(|health| health.total_replicas).max()?;
         (found > group.len() as u64).then(|| {
             let message = format!(
                 "candidate: {found} replicas in Keeper, {} has {}",

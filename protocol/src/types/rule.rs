@@ -4,8 +4,6 @@ use super::code::ErrorCode;
 use super::finding::Finding;
 
 /// A rule of the protocol. `Api` stands for the rules of the Kubernetes objects.
-///
-/// A new rule goes last, because callers can cast a variant to its number.
 #[derive(
     Debug,
     Clone,
@@ -45,6 +43,8 @@ pub enum Rule {
     B8,
     #[strum(serialize = "B-9")]
     B9,
+    #[strum(serialize = "B-11")]
+    B11,
     #[strum(serialize = "C-1")]
     C1,
     #[strum(serialize = "C-2")]
@@ -111,10 +111,14 @@ pub enum Rule {
     N7,
     #[strum(serialize = "N-8")]
     N8,
+    #[strum(serialize = "N-9")]
+    N9,
     #[strum(serialize = "O-1")]
     O1,
     #[strum(serialize = "O-2")]
     O2,
+    #[strum(serialize = "O-3")]
+    O3,
     #[strum(serialize = "P-1")]
     P1,
     #[strum(serialize = "P-2")]
@@ -129,6 +133,14 @@ pub enum Rule {
     P6,
     #[strum(serialize = "P-7")]
     P7,
+    #[strum(serialize = "Q-1")]
+    Q1,
+    #[strum(serialize = "Q-2")]
+    Q2,
+    #[strum(serialize = "Q-3")]
+    Q3,
+    #[strum(serialize = "Q-4")]
+    Q4,
     #[strum(serialize = "R-1")]
     R1,
     #[strum(serialize = "R-2")]
@@ -141,6 +153,8 @@ pub enum Rule {
     R5,
     #[strum(serialize = "R-6")]
     R6,
+    #[strum(serialize = "R-8")]
+    R8,
     #[strum(serialize = "S-1")]
     S1,
     #[strum(serialize = "S-2")]
@@ -149,28 +163,6 @@ pub enum Rule {
     S4,
     #[strum(serialize = "S-5")]
     S5,
-    #[strum(serialize = "Q-1")]
-    Q1,
-    #[strum(serialize = "Q-2")]
-    Q2,
-    #[strum(serialize = "Q-3")]
-    Q3,
-    #[strum(serialize = "Q-4")]
-    Q4,
-    #[strum(serialize = "V-1")]
-    V1,
-    #[strum(serialize = "V-2")]
-    V2,
-    #[strum(serialize = "V-3")]
-    V3,
-    #[strum(serialize = "V-4")]
-    V4,
-    #[strum(serialize = "U-1")]
-    U1,
-    #[strum(serialize = "U-2")]
-    U2,
-    #[strum(serialize = "U-3")]
-    U3,
     #[strum(serialize = "T-1")]
     T1,
     #[strum(serialize = "T-2")]
@@ -181,8 +173,20 @@ pub enum Rule {
     T4,
     #[strum(serialize = "T-5")]
     T5,
-    #[strum(serialize = "N-9")]
-    N9,
+    #[strum(serialize = "U-1")]
+    U1,
+    #[strum(serialize = "U-2")]
+    U2,
+    #[strum(serialize = "U-3")]
+    U3,
+    #[strum(serialize = "V-1")]
+    V1,
+    #[strum(serialize = "V-2")]
+    V2,
+    #[strum(serialize = "V-3")]
+    V3,
+    #[strum(serialize = "V-4")]
+    V4,
     #[strum(serialize = "W-1")]
     W1,
     #[strum(serialize = "W-2")]
@@ -191,8 +195,6 @@ pub enum Rule {
     W3,
     #[strum(serialize = "W-4")]
     W4,
-    #[strum(serialize = "R-8")]
-    R8,
     #[strum(serialize = "X-1")]
     X1,
     #[strum(serialize = "X-2")]
@@ -203,6 +205,8 @@ pub enum Rule {
     X4,
     #[strum(serialize = "X-5")]
     X5,
+    #[strum(serialize = "X-6")]
+    X6,
     #[strum(serialize = "Y-1")]
     Y1,
     #[strum(serialize = "Y-2")]
@@ -223,8 +227,6 @@ pub enum Rule {
     Y9,
     #[strum(serialize = "Y-11")]
     Y11,
-    #[strum(serialize = "X-6")]
-    X6,
     #[strum(serialize = "Y-12")]
     Y12,
     #[strum(serialize = "Y-13")]
@@ -243,10 +245,6 @@ pub enum Rule {
     Y19,
     #[strum(serialize = "Y-20")]
     Y20,
-    #[strum(serialize = "B-11")]
-    B11,
-    #[strum(serialize = "O-3")]
-    O3,
     #[strum(serialize = "Y-21")]
     Y21,
 }

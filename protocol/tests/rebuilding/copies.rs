@@ -30,7 +30,7 @@ pub fn adapt_table(task: Task, number: u64, at: usize, table: &mut Table) {
 }
 
 /// A copy has no row in `system.replicas`.
-pub fn adapt_members(task: Task, mut answer: ReplicasAnswer) -> ReplicasAnswer {
+pub fn adapt_replicas(task: Task, mut answer: ReplicasAnswer) -> ReplicasAnswer {
     for fact in answer.replicas.iter_mut().flat_map(|replica| replica.tables.values_mut()) {
         if let TableFact::Generation { identity, replica_name, path_macros } = fact
             && task.is_union()

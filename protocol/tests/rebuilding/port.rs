@@ -1,6 +1,6 @@
 //! The ports of a rebuild and of its publication. Each call gives way, so a pass can be interleaved or dropped there.
 
-use super::copies::{adapt_members, adapt_preflight, adapt_table};
+use super::copies::{adapt_preflight, adapt_replicas, adapt_table};
 use super::queries::Query;
 use super::servers::{Servers, number_of};
 use super::table::{Replica, hash};
@@ -193,7 +193,7 @@ impl Environment for Ports {
 
 impl FakeCatalog for Ports {
     async fn replicas(&self, ask: &ReplicasAsk) -> ReplicasAnswer {
-        adapt_members(self.task, self.worker.replicas(ask).await)
+        adapt_replicas(self.task, self.worker.replicas(ask).await)
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {

@@ -170,7 +170,7 @@ fn a_repair_does_not_ask_again_whether_a_plain_target_may_go() {
 
 // proves: Q-2
 #[test]
-fn members_are_read_together_only_if_both_of_their_names_are_the_same() {
+fn replicas_are_read_together_only_if_both_of_their_names_are_the_same() {
     let servers = [1, 2, 3, 4].map(server);
     let pairs =
         [(TARGET, CANDIDATE), (TARGET, "t__pub_fix_1"), ("t__pub_fix_1", CANDIDATE), (TARGET, CANDIDATE)];

@@ -301,7 +301,7 @@ mod tests {
 
     // proves: B-5, B-6, J-4
     #[test]
-    fn a_facade_is_not_filled_over_somebody_elses() {
+    fn a_control_table_is_not_filled_over_somebody_elses() {
         let binding = |cluster: &str, servers: &[&str]| ControlTableBinding {
             schema: 1,
             cluster: cluster.into(),
@@ -323,7 +323,7 @@ mod tests {
 
     // proves: B-5, B-6
     #[test]
-    fn what_is_there_must_be_one_facade_under_the_known_root() {
+    fn what_is_there_must_be_one_control_table_under_the_known_root() {
         let partly = replicas(&[Some(root(1)), None]);
         assert_eq!(decide("p", &partly, memory(None, false)), ControlTableDecision::Create(root(1)));
         let whole = replicas(&[Some(root(1)), Some(root(1))]);

@@ -138,8 +138,8 @@ impl Held {
         }
         let recorded = self.stored.as_ref().map(|stored| stored.record.cluster());
         let is_current = |known: &Inventory| {
-            let is_member = |its: &ReplicaCopies| known.by_uuid(&its.server_uuid).is_some();
-            bound_to(known, &self.control_tables).is_ok() && answer.replicas.iter().all(is_member)
+            let is_known = |its: &ReplicaCopies| known.by_uuid(&its.server_uuid).is_some();
+            bound_to(known, &self.control_tables).is_ok() && answer.replicas.iter().all(is_known)
         };
         let known = recorded.filter(|known| unread.severity == Severity::Wait && is_current(known));
         Ok((known.ok_or(unread)?, answer))

@@ -38,7 +38,7 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
 }
 
 fn on_replicas(document: &Document, repair: &Repair) -> bool {
-    let is_member =
+    let is_known =
         |place: &(u32, u32)| document.account.replicas.iter().any(|m| (m.shard, m.number) == *place);
-    repair.steps.iter().flat_map(|step| &step.replicas).all(is_member)
+    repair.steps.iter().flat_map(|step| &step.replicas).all(is_known)
 }

@@ -225,7 +225,7 @@ fn wait_for_checks(pass: &mut Pass, found: &Examined, findings: Vec<Finding>, ti
     Then::end(end, findings, Requeue::AfterMs(pause))
 }
 
-/// Whether newer publications of the target wait behind one that a stage has refused. None if the tables were not admitted.
+/// Whether newer publications of the target wait behind one that a step of admission has refused. None if the tables were not admitted.
 fn holds_up_others((topic, findings): &(Topic, Vec<Finding>)) -> Option<bool> {
     match topic {
         Topic::History | Topic::Replicas | Topic::Database | Topic::Placement | Topic::Tables => None,
