@@ -9,7 +9,6 @@ spec:
   target: payments
   candidate: payments__pub_20261130
   rows: {min: 1}
-  retain: {seconds: 86400}
   checks:
     - {name: key, unique: [id]}
     - {name: size, maxShrinkPercent: 20}

@@ -1,11 +1,12 @@
 # Facts and their dimension, published together or not at all:
 #   kubectl publication status nightly-20261130 -n shop --watch
+# To undo it:
+#   kubectl publication rollback set/nightly-20261130 -n shop
 apiVersion: clickhouse.dpone.dev/v1alpha1
 kind: PublicationSet
 metadata: {name: nightly-20261130, namespace: shop}
 spec:
   clusterRef: {name: analytics, namespace: platform}
-  retain: {seconds: 86400}
   tables:
     - database: shop
       target: customers

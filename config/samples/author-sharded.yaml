@@ -8,5 +8,4 @@ spec:
   target: orders                        # the local table, not the Distributed table over it
   candidate: orders__pub_20261130
   rows: {exact: 1000}                   # the sum over all shards; add allowEmptyShards: true if a shard may become empty
-  retain: {seconds: 86400}              # keep the old table for a day, for `publication-operator rollback`
   distributeBy: {table: orders_all}     # optional: proves that each row is on the shard that this table's key selects

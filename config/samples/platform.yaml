@@ -54,9 +54,6 @@ spec:
       databases:
         - name: shop
         - prefix: mart_
-      # A replaced table is kept for a day, unless its publication says otherwise.
-      retain:
-        seconds: 86400
   # These may depend on a published table. A publication that would break one is still refused.
   accept:
     dependents: [View, MaterializedView, Dictionary]
@@ -64,10 +61,6 @@ spec:
   recovery: Manual
   # Follow accepts added, replaced and removed replicas without a person (docs/operations/replicas.md).
   membership: Follow
-  # A candidate that is older than the live table is not published.
-  staleCandidates: Refuse
-  # Nor is one whose target was written to after the candidate was created.
-  targetWrites: Refuse
   declare:
     # Say true only if it is: no proxy or mesh between the operator and ClickHouse repeats a request.
     noRetryingProxy: true
