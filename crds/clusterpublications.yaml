@@ -59,6 +59,15 @@ spec:
           spec:
             description: 'One publication. Immutable: to try again, create another object.'
             properties:
+              accept:
+                description: Risks that would otherwise block the publication.
+                items:
+                  description: '`StaleViews`: the materialized views that read the target are not run for the published rows, so their tables no longer agree with it.'
+                  enum:
+                  - StaleViews
+                  type: string
+                maxItems: 8
+                type: array
               admissionDeadlineSeconds:
                 description: The publication fails if the operator has sent no statement this many seconds after the object was created.
                 format: int64
@@ -182,7 +191,7 @@ spec:
                 - message: 'database: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
               discardWrites:
-                description: 'Publishes although that drops what was written to the target, which `targetWrites: Refuse` of the PublicationCluster otherwise prevents.'
+                description: Publishes although that drops what was written to the target before the operator's last check. It waives no later write.
                 type: boolean
               distributeBy:
                 description: Before publishing, proves that every row of the candidate is on the shard that this table's sharding key selects.
@@ -315,7 +324,7 @@ spec:
                 - operationId
                 type: object
               retain:
-                description: Keeps the old table for a rollback. Defaults to `retain` of the PublicationCluster's access entry, or else the old table is dropped at once.
+                description: Keeps the old table for a rollback. Defaults to `retain` of the PublicationCluster's access entry. Without either, it is kept for a day, or until a later publication of the target has succeeded.
                 properties:
                   seconds:
                     description: Seconds from the publication until the old table is dropped. With 0 it is dropped at once.
@@ -812,6 +821,9 @@ spec:
                 items:
                   description: A replaced table that a rollback can restore.
                   properties:
+                    hasLateWrites:
+                      description: Somebody wrote to the table while it was replaced, so only a person drops it.
+                      type: boolean
                     operationId:
                       description: The operation that replaced the table. A rollback names it in `restore.operationId`.
                       maxLength: 128
@@ -835,7 +847,7 @@ spec:
                       maxLength: 256
                       type: string
                     until:
-                      description: When the operator drops the table, unless four newer ones push it out earlier.
+                      description: When the operator drops the table at the latest, unless it has late writes.
                       format: date-time
                       type: string
                     uuid:

@@ -432,8 +432,8 @@ spec:
                 type: string
               staleCandidates:
                 description: |-
-                  What happens to a whole-table candidate that was created before the live table. `Allow` (the default): it is published.
-                  `Refuse`: its publication fails with `SUPERSEDED`. A rollback is always allowed.
+                  What happens to a whole-table candidate that was created before the live table. `Refuse` (the default): its publication
+                  fails with `SUPERSEDED`. `Allow`: it is published. A rollback is always allowed.
                 enum:
                 - Allow
                 - Refuse
@@ -453,8 +453,8 @@ spec:
                 type: boolean
               targetWrites:
                 description: |-
-                  What happens if a table or partition was written to after its candidate was created, or after the rebuild that a rollback undoes.
-                  `Allow` (the default): those writes are dropped. `Refuse`: the publication fails with `SUPERSEDED`, unless it has `discardWrites`.
+                  What happens to writes that a publication or a rollback would drop. `Refuse` (the default): an earlier write fails it with `SUPERSEDED`,
+                  unless it has `discardWrites`, and one during the swap is kept and reported as `LATE_WRITES`. `Allow`: the operator does not look for writes.
                 enum:
                 - Allow
                 - Refuse

@@ -85,7 +85,7 @@ spec:
                 - message: 'invocationId: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
               retain:
-                description: Keeps the old tables for a rollback. Defaults to `retain` of each table's access entry, or else the old table is dropped.
+                description: Keeps the old tables for a rollback. Defaults to `retain` of each table's access entry, or else to that of a ClusterPublication.
                 properties:
                   seconds:
                     description: Seconds from the publication until the old table is dropped. With 0 it is dropped at once.
@@ -101,6 +101,15 @@ spec:
                 items:
                   description: One table.
                   properties:
+                    accept:
+                      description: Risks that would otherwise block the publication.
+                      items:
+                        description: '`StaleViews`: the materialized views that read the target are not run for the published rows, so their tables no longer agree with it.'
+                        enum:
+                        - StaleViews
+                        type: string
+                      maxItems: 8
+                      type: array
                     candidate:
                       description: Fully built table that replaces the target, named `<target>__pub_<suffix>`, or `<target>__part_<suffix>` with `partitions`. Each name can be used only once.
                       maxLength: 200
@@ -191,7 +200,7 @@ spec:
                       - message: 'database: must not contain control characters: remove them'
                         rule: '!self.matches(''\\p{Cc}'')'
                     discardWrites:
-                      description: 'Publishes although that drops what was written to the target, which `targetWrites: Refuse` of the PublicationCluster otherwise prevents.'
+                      description: Publishes although that drops what was written to the target before the operator's last check. It waives no later write.
                       type: boolean
                     distributeBy:
                       description: Before publishing, proves that every row of the candidate is on the shard that this table's sharding key selects.
@@ -907,6 +916,9 @@ spec:
                       items:
                         description: A replaced table that a rollback can restore.
                         properties:
+                          hasLateWrites:
+                            description: Somebody wrote to the table while it was replaced, so only a person drops it.
+                            type: boolean
                           operationId:
                             description: The operation that replaced the table. A rollback names it in `restore.operationId`.
                             maxLength: 128
@@ -930,7 +942,7 @@ spec:
                             maxLength: 256
                             type: string
                           until:
-                            description: When the operator drops the table, unless four newer ones push it out earlier.
+                            description: When the operator drops the table at the latest, unless it has late writes.
                             format: date-time
                             type: string
                           uuid:

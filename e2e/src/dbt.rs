@@ -29,8 +29,9 @@ pub async fn serve_requests(env: &mut Environment, mut cluster: Value) -> Result
         "access": [{"sqlRequests": {"table": "shop_requests", "namespace": NAMESPACE}}],
     });
     manifests::merge(&mut cluster["spec"], &spec);
-    let partitions =
-        format!("GRANT ALTER DELETE, SYSTEM SYNC REPLICA ON {DATABASE_PREFIX}*.* TO {PUBLISHER}");
+    let partitions = format!(
+        "GRANT ALTER DELETE, ALTER SETTINGS, SYSTEM SYNC REPLICA ON {DATABASE_PREFIX}*.* TO {PUBLISHER}"
+    );
     let requests =
         format!("GRANT SELECT, CREATE TABLE, ALTER UPDATE, ALTER DELETE ON {REQUESTS} TO {PUBLISHER}");
     for grant in [partitions, requests] {

@@ -64,6 +64,8 @@ pub struct Environment {
     pub installed: Installed,
     pub operator_kubeconfig: PathBuf,
     pub work: WorkDir,
+    /// Whether [`Self::publication_cluster`] has `retain.seconds: 0`.
+    pub drops_old_tables: bool,
 }
 
 impl Environment {
@@ -111,6 +113,7 @@ impl Environment {
             installed,
             operator_kubeconfig,
             work,
+            drops_old_tables: false,
         })
     }
 
@@ -243,7 +246,11 @@ impl Environment {
     /// The PublicationCluster over the proxies; change what the case is about and `apply` it.
     pub fn publication_cluster(&self) -> Value {
         let endpoints: Vec<String> = self.proxies.iter().map(FaultProxy::url).collect();
-        manifests::publication_cluster(&endpoints)
+        let mut cluster = manifests::publication_cluster(&endpoints);
+        if self.drops_old_tables {
+            cluster["spec"]["access"][0]["retain"] = serde_json::json!({"seconds": 0});
+        }
+        cluster
     }
 
     /// Namespace `platform`, Secret, PublicationCluster.

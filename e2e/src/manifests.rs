@@ -138,13 +138,11 @@ pub fn publication_cluster(endpoints: &[String]) -> Value {
     })
 }
 
-/// Turns on the checks that `init` writes into a PublicationCluster.
+/// Sets the fields that `init` writes into a PublicationCluster.
 pub fn as_after_init(cluster: &mut Value) {
     for (field, value) in [
         ("membership", json!("Follow")),
         ("recovery", json!("Automatic")),
-        ("staleCandidates", json!("Refuse")),
-        ("targetWrites", json!("Refuse")),
         ("accept", json!({"dependents": ["View", "MaterializedView", "Dictionary"]})),
     ] {
         cluster["spec"][field] = value;

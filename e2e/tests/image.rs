@@ -129,8 +129,8 @@ async fn a_whole_publication_from_inside() {
     environment.wait_outcome("shop", "one", "Succeeded", SOON).await.unwrap();
     assert_eq!(environment.cluster.counts("shop", "orders").await.unwrap(), [5, 5]);
     let entries = environment.ddl_entries().await.unwrap();
-    for kind in ["EXCHANGE", "RENAME", "DROP"] {
-        assert_eq!(count_kind(&entries, kind, None), 1, "{kind} in {entries:?}");
+    for (kind, count) in [("EXCHANGE", 1), ("RENAME", 1), ("DROP", 0)] {
+        assert_eq!(count_kind(&entries, kind, None), count, "{kind} in {entries:?}");
     }
     // It is PID 1 there, which no signal ends by default.
     assert_eq!(environment.operators[0].terminate(SOON).await.unwrap(), 0);

@@ -7,9 +7,21 @@ use super::{
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::types::canonical::Canonical;
+use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::RootId;
 
 impl ClusterPublicationStatus {
+    /// Whether the new rows went live. That also holds for one that has failed with `LATE_WRITES`, and for the other tables of its set.
+    pub(crate) fn is_published(&self) -> bool {
+        self.outcome == Some(Outcome::Succeeded)
+            || (self.outcome == Some(Outcome::Failed)
+                && (self.is_in(Phase::Completed) || self.has_late_writes()))
+    }
+
+    pub(crate) fn has_late_writes(&self) -> bool {
+        self.error.as_ref().is_some_and(|error| error.code == ErrorCode::LateWrites.as_str())
+    }
+
     pub(crate) fn is_in(&self, phase: Phase) -> bool {
         self.phase.as_deref() == Some(phase.as_str())
     }
@@ -63,7 +75,7 @@ impl ClusterPublication {
     /// Admission has refused the candidate, and still looks at it.
     pub(crate) fn has_invalid_candidate(&self) -> bool {
         let error = self.status.as_ref().and_then(|status| status.error.as_ref());
-        let code = publication_protocol::types::code::ErrorCode::CandidateInvalid.as_str();
+        let code = ErrorCode::CandidateInvalid.as_str();
         !self.is_finished() && !self.holds_record() && error.is_some_and(|error| error.code == code)
     }
 
@@ -105,7 +117,7 @@ impl ClusterPublication {
     /// a table that was live.
     pub(crate) fn has_left_its_candidate(&self) -> bool {
         let status = self.status.as_ref().filter(|_| self.is_finished());
-        status.is_some_and(|status| status.outcome == Some(Outcome::Failed) && status.dispatch_time.is_none())
+        status.is_some_and(|status| !status.is_published() && status.dispatch_time.is_none())
             && self.spec.restore.is_none()
     }
 }

@@ -90,6 +90,7 @@ impl PublicationSet {
             empty_partitions: table.empty_partitions,
             restore: table.restore,
             discard_writes: table.discard_writes,
+            accept: table.accept,
             distribute_by: table.distribute_by,
             checks: table.checks,
             references: table.references,

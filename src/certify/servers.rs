@@ -147,6 +147,15 @@ impl Servers {
         .await
     }
 
+    /// An insert that runs for so long before it stores its row.
+    pub(super) async fn insert_slowly(&self, table: &str, (id, value): Row, seconds: f32) -> Result<()> {
+        self.execute(&format!(
+            "INSERT INTO {} SETTINGS {WRITE} SELECT {id}, {value} + sleep({seconds})",
+            self.table(table)
+        ))
+        .await
+    }
+
     /// Gives `SELECT value FROM source` of each server. It fails unless all of them answer.
     pub(super) async fn ask<T: DeserializeOwned>(
         &self,

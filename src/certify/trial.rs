@@ -13,7 +13,6 @@ use publication_protocol::types::identity::CANDIDATE_INFIX;
 use serde_json::{Value, json};
 use std::cell::OnceCell;
 use std::time::{Duration, Instant};
-use tokio::time::sleep;
 
 pub(super) const POLL_MS: u64 = 200;
 /// The operator writes a first status within this time, if it runs.
@@ -93,10 +92,6 @@ impl Trial<'_> {
     pub(super) async fn live(&self, table: &str, design: Design<'_>) -> Step {
         self.create(table, design).await?;
         self.insert(table, &self.placed(&OLD)).await?;
-        if !self.servers.can_replicate {
-            // A plain table's times have whole seconds, so the insert could count as later than the candidate.
-            sleep(Duration::from_secs(2)).await;
-        }
         self.gets(table, &self.placed(&OLD)).await
     }
 

@@ -211,6 +211,11 @@ pub(super) fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Sta
     let rights = [
         reason("ALTER DELETE", Rule::T3, "REPLACE PARTITION needs it on the table that changes"),
         reason(
+            "ALTER SETTINGS",
+            Rule::T6,
+            "a table setting makes the inserts wait while partitions are replaced",
+        ),
+        reason(
             "SYSTEM SYNC REPLICA",
             Rule::T4,
             "the operator waits until every replica has the new partitions",

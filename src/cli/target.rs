@@ -1,7 +1,7 @@
 //! Resolves the name of a table, and tells what its publications say about it. Nothing here asks a server.
 
 use super::failure::Stop;
-use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef, Outcome, Phase, TableRebuild};
+use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef, Phase, TableRebuild};
 use crate::planner::screen::is_partial;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -169,9 +169,7 @@ pub(super) type Published<'a> = (&'a ClusterPublication, &'a ClusterPublicationS
 pub(super) fn published(objects: &[ClusterPublication]) -> Vec<Published<'_>> {
     let mut all: Vec<_> =
         objects.iter().filter_map(|object| Some((object, object.status.as_ref()?))).collect();
-    all.retain(|(_, status)| {
-        status.outcome == Some(Outcome::Succeeded) && status.authority_version.is_some()
-    });
+    all.retain(|(_, status)| status.is_published() && status.authority_version.is_some());
     let newest = all.iter().max_by_key(|(_, status)| status.completion_time.clone());
     let root = newest.and_then(|(_, status)| status.control_table_root.clone());
     all.retain(|(_, status)| status.control_table_root == root);

@@ -10,7 +10,7 @@ use publication_protocol::types::finding::Finding;
 use publication_protocol::types::limits::RETAINED_MAX;
 use publication_protocol::types::rule::Rule;
 
-/// The object's own `retain`, or else the longest default of the access entries that admit it.
+/// The object's own `retain`, or else the longest default of the access entries that admit it, or else the protocol's.
 pub(super) fn asked(object: &ClusterPublication, entries: &[&AccessRule]) -> Retention {
     let spec = &object.spec;
     let own = entries.iter().filter(|entry| super::is_own_entry(object, entry));
@@ -49,6 +49,7 @@ pub(crate) fn retained(record: &Record) -> Vec<RetainedStatus> {
     let shown = |kept: &Retained| RetainedStatus {
         operation_id: kept.operation.to_string(),
         table: kept.name.clone(),
+        has_late_writes: kept.keeping.has_late_writes,
         partition_count: i64::try_from(kept.partitions.len()).ok().filter(|count| *count > 0),
         partitions: kept.partitions.iter().cloned().map(PartitionId).collect(),
         uuid: kept.identities.iter().flatten().next().map(|table| table.uuid.to_string()).unwrap_or_default(),

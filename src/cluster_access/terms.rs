@@ -1,8 +1,8 @@
 //! From the options of a spec to what the protocol asks for.
 
 use crate::api::{
-    AccessRule, COPIED_FROM_ANNOTATION, ClusterPublication, PartitionId, PublicationCluster, StaleCandidates,
-    TargetWrites,
+    AccessRule, COPIED_FROM_ANNOTATION, ClusterPublication, PartitionId, PublicationCluster, PublicationRisk,
+    StaleCandidates, TargetWrites,
 };
 use kube::ResourceExt;
 use publication_protocol::admission::Terms;
@@ -25,9 +25,10 @@ pub(crate) fn terms(
     terms.allow_empty_shards = object.spec.rows.allow_empty_shards;
     terms.unreplicated_targets = cluster.spec.accept.unreplicated_targets;
     terms.automatic_repair = cluster.repairs_automatically();
-    terms.refuses_stale = cluster.spec.stale_candidates == Some(StaleCandidates::Refuse);
-    terms.refuses_writes = cluster.spec.target_writes == Some(TargetWrites::Refuse);
+    terms.refuses_stale = cluster.spec.stale_candidates != Some(StaleCandidates::Allow);
+    terms.refuses_writes = cluster.spec.target_writes != Some(TargetWrites::Allow);
     terms.discards_writes = object.spec.discard_writes;
+    terms.accepts_stale_views = object.spec.accept.contains(&PublicationRisk::StaleViews);
     terms.invocation.clone_from(&object.spec.invocation_id);
     terms.distribute_by = object.spec.distribute_by.as_ref().map(|by| by.table.clone());
     terms.copied_from = object.annotations().get(COPIED_FROM_ANNOTATION).cloned();

@@ -24,8 +24,8 @@ pub(super) fn is_due(report: &Report, was_blocked: bool) -> bool {
     let record = report.stored.as_ref().map(|stored| &stored.record);
     match report.end {
         End::Succeeded => true,
-        // A swap was taken back.
-        End::Failed => record.is_some_and(|record| record.epoch > 0),
+        // It has met late writes, or its swap was taken back.
+        End::Failed => report.has_published() || record.is_some_and(|record| record.epoch > 0),
         End::Stalled => {
             // nor do they wait for an absent replica.
             let is_restored =

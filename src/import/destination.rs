@@ -108,8 +108,8 @@ impl Destination {
             let (old, kept) = (self.servers.sibling(old), self.servers.sibling(&format!("{table}_late")));
             let on_cluster = self.servers.on_cluster();
             format!(
-                "{table} got rows on the new cluster just before it was published. They are only in its old table, which expires a week \
-                 after that. Stop what writes there, keep the rows or drop them with one of these statements, and run the command again:\n  \
+                "{table} got rows on the new cluster just before it was published. They are only in its old table. \
+                 Stop what writes there, keep the rows or drop them with one of these statements, and run the command again:\n  \
                  RENAME TABLE {old} TO {kept}{on_cluster}\n  DROP TABLE {old}{on_cluster}"
             )
         });

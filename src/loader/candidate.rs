@@ -7,12 +7,13 @@ use super::target::{Replica, columns, groups, replicas};
 use super::{Query, Route, Target, Upload};
 use crate::author::{Error, Result, Session, on_each_replica};
 use crate::clickhouse::transport::settings::NO_CONDITION_CACHE;
-use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::sql::shape::Shape;
 use publication_protocol::types::server_error::{CANNOT_GET_CREATE_TABLE_QUERY, UNKNOWN_TABLE};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// When the INSERT returns, every row is stored once.
 const LOAD: &[(&str, &str)] = &[
@@ -107,6 +108,7 @@ impl<'a> Candidate<'a> {
             format!("AS {}{clauses}", self.target.sibling(&self.target.table))
         };
         let mut settings = settings_of_a_copy(self.session, self.target).await?;
+        self.let_the_last_write_age().await;
         self.create_table(self.name, &self.target.new_definition.clone().unwrap_or_else(copy), &mut settings)
             .await?;
         if self.target.is_missing() {
@@ -130,6 +132,22 @@ impl<'a> Candidate<'a> {
                 self.create_table(&staging, &like, &mut settings).await
             }
             None => Ok(()),
+        }
+    }
+
+    /// The operator orders a plain table's writes and the candidate's creation in whole seconds, and refuses a tie.
+    async fn let_the_last_write_age(&self) {
+        if self.target.is_missing() || self.target.engine.name.is_replicated() {
+            return;
+        }
+        let recent = format!(
+            "SELECT name FROM system.parts WHERE database = {} AND table = {} AND modification_time >= now() LIMIT 1",
+            literal(&self.target.database),
+            literal(&self.target.table)
+        );
+        let found = self.session.names(&on_each_replica(&self.target.cluster, &recent)).await;
+        if !found.is_ok_and(|parts| parts.is_empty()) {
+            tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
 

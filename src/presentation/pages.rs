@@ -54,6 +54,7 @@ pub fn page(code: ErrorCode) -> &'static str {
         ErrorCode::ApprovalRequired => page!("APPROVAL_REQUIRED"),
         ErrorCode::PlacementBlocked => page!("PLACEMENT_BLOCKED"),
         ErrorCode::ReferenceViolated => page!("REFERENCE_VIOLATED"),
+        ErrorCode::LateWrites => page!("LATE_WRITES"),
     }
 }
 

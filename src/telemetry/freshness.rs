@@ -1,6 +1,6 @@
 //! When each table last got new data, according to the cached publications. These are the only series with a table's name.
 
-use crate::api::{ClusterPublication, Outcome};
+use crate::api::ClusterPublication;
 use prometheus_client::encoding::EncodeLabelSet;
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(super) struct Freshness(BTreeMap<TableLabels, i64>);
 impl Freshness {
     /// A rollback brings no new data. Nor does a repeat of an operation, which has the time of the first dispatch.
     pub(super) fn add(&mut self, object: &ClusterPublication) {
-        let succeeded = object.status.as_ref().filter(|status| status.outcome == Some(Outcome::Succeeded));
+        let succeeded = object.status.as_ref().filter(|status| status.is_published());
         let dispatched = succeeded.and_then(|status| status.dispatch_time.as_ref());
         let (Some(at), None) = (dispatched, &object.spec.restore) else { return };
         let cluster = object.cluster_ref();

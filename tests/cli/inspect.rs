@@ -258,6 +258,7 @@ fn a_fenced_slot() {
         created_ms: 1,
         final_version: 11,
         receipt: None,
+        late_writes: None,
     });
     record.payload.verdicts.push(VerdictNote {
         uid: "0d0d0d0d-0000-0000-0000-000000000000".into(),

@@ -125,7 +125,7 @@ def member_moved(bed):
 
 def leader_killed(bed):
     """The leading operator of two is killed by SIGKILL at the exchange, the retire and the drop of one publication"""
-    publication = Publication(bed, "killed")
+    publication = Publication(bed, "killed", drops=True)
     hold = publication.held()
     seen = []
     for kind in WHOLE:
@@ -280,7 +280,8 @@ def scheduled(bed: Bed) -> list[str]:
              f"AND position(query, '{target}')")
     return [
         check("rows by pod", bed.members.everywhere(f"SELECT * FROM shop.{target}"), [f"{due.timestamp():.0f}\t{due.date()}"] * 2),
-        check("tables by pod", bed.members.tables(target), [{target: candidate}] * 2),
+        check("the live table by pod", [tables[target] for tables in bed.members.tables(target)], [candidate] * 2),
+        check("candidates left", bed.members.tables(f"{target}__pub"), [{}, {}]),
         check("publications", publications(), first),
         check("loads by pod", bed.members.everywhere(loads), ["1", "0"]),
     ]

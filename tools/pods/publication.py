@@ -1,5 +1,6 @@
 """A ClusterPublication for the cases in pods, judged by the tables, the rows and the DDL queue of both replicas."""
 
+import re
 import secrets
 
 from beds import SPACE, Bed
@@ -11,16 +12,18 @@ WHOLE = ["EXCHANGE", "RENAME", "DROP"]
 
 
 class Publication:
-    """Of a table with five rows in place of one with three, both on every member."""
+    """Of a table with five rows in place of one with three, both on every member. It keeps the old one, unless it `drops` it."""
 
-    def __init__(self, bed: Bed, name: str, space: str = SPACE) -> None:
+    def __init__(self, bed: Bed, name: str, space: str = SPACE, drops: bool = False) -> None:
+        self.drops = drops
         # New ones each time: the name of a candidate is single-use.
         self.bed, self.space, self.name = bed, space, f"{name}-{secrets.token_hex(3)}"
         self.target = self.name.replace("-", "_")
         self.candidate = f"{self.target}__pub_1"
         bed.members.table(self.target, 3, 0)
         bed.members.table(self.candidate, 5, 100)
-        self.desired = bed.members.tables(self.target)[0][self.candidate]
+        tables = bed.members.tables(self.target)[0]
+        self.old, self.desired = tables[self.target], tables[self.candidate]
         self.old_rows = bed.members.sql("ch-0", numbered_rows(3, 0))
         self.new_rows = bed.members.sql("ch-0", numbered_rows(5, 100))
 
@@ -28,6 +31,8 @@ class Publication:
         return self.bed.members.sql(pod, f"SELECT * FROM shop.{self.target} ORDER BY id")
 
     def manifest(self, **spec: object) -> dict[str, object]:
+        if self.drops:
+            spec["retain"] = {"seconds": 0}
         return {"apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
                 "metadata": {"name": self.name, "namespace": self.space},
                 "spec": {"clusterRef": {"name": "analytics", "namespace": "platform"}, "database": "shop",
@@ -62,8 +67,10 @@ class Publication:
 
     def published(self) -> list[str]:
         members = self.bed.members
+        kept = [] if self.drops else [(f"{self.target}__retired_", self.old)]
+        found = [[(re.sub("(?<=__retired_).*", "", name), uuid) for name, uuid in tables.items()] for tables in members.tables(self.target)]
         return [
-            check("tables by pod", members.tables(self.target), [{self.target: self.desired}] * 2),
+            check("tables by pod", found, [[(self.target, self.desired), *kept]] * 2),
             check("rows by pod", [self.rows(pod) for pod in PODS], [self.new_rows] * 2),
-            check("statements in the queue", members.entries(self.target), WHOLE),
+            check("statements in the queue", members.entries(self.target), WHOLE if self.drops else WHOLE[:-1]),
         ]

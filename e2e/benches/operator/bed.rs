@@ -41,6 +41,13 @@ pub async fn start(name: &str, members: usize, counted: bool) -> Result<Environm
     with_operator(servers(name, vec![members]).await?, counted).await
 }
 
+/// The same with `retain.seconds: 0`. A publication then includes its DROP, and no expiry runs beside what is measured next.
+pub async fn start_dropping(name: &str, members: usize, counted: bool) -> Result<Environment> {
+    let mut env = servers(name, vec![members]).await?;
+    env.drops_old_tables = true;
+    with_operator(env, counted).await
+}
+
 pub async fn servers(name: &str, replicas: Vec<usize>) -> Result<Environment> {
     let options =
         Options { name: format!("bench-{name}"), replicas_by_shard: Some(replicas), ..Options::default() };
@@ -52,7 +59,9 @@ pub async fn with_operator(mut env: Environment, counted: bool) -> Result<Enviro
     if !counted {
         let members = env.cluster.members.iter();
         let endpoints: Vec<String> = members.map(|member| format!("http://{}", member.http())).collect();
-        env.apply(&manifests::publication_cluster(&endpoints)).await?;
+        let mut cluster = manifests::publication_cluster(&endpoints);
+        cluster["spec"]["access"] = env.publication_cluster()["spec"]["access"].take();
+        env.apply(&cluster).await?;
     }
     env.namespace(SPACE).await?;
     env.start_operator().await?;
@@ -60,12 +69,17 @@ pub async fn with_operator(mut env: Environment, counted: bool) -> Result<Enviro
     Ok(env)
 }
 
-/// Turns on the checks that `init` writes into a PublicationCluster.
+/// Sets the fields that `init` writes into a PublicationCluster.
 pub async fn as_after_init(env: &Environment) -> Result<()> {
+    change_cluster(env, manifests::as_after_init).await
+}
+
+/// Changes the present PublicationCluster, and waits until it is ready.
+pub async fn change_cluster(env: &Environment, change: fn(&mut Value)) -> Result<()> {
     let mut cluster = env.publication_cluster();
     let present = env.control_plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await?;
     cluster["spec"] = present.unwrap_or_default()["spec"].take();
-    manifests::as_after_init(&mut cluster);
+    change(&mut cluster);
     examined(env, &cluster).await
 }
 

@@ -25,7 +25,9 @@ fn target(number: usize) -> String {
 }
 
 pub async fn measure() -> Result<Vec<Figure>> {
-    let mut env = bed::start("crowd", 2, false).await?;
+    let mut env = bed::start_dropping("crowd", 2, false).await?;
+    // The generations of a target are created and published in no fixed order.
+    bed::change_cluster(&env, |cluster| cluster["spec"]["staleCandidates"] = "Allow".into()).await?;
     let all = (0..GENERATIONS).flat_map(|generation| (0..targets()).map(move |at| (target(at), generation)));
     let all: Vec<(String, usize)> = all.collect();
     for at in 0..targets() {

@@ -101,7 +101,7 @@ impl Costs {
 
 impl Bench {
     async fn start(name: &str, members: usize) -> Result<Self> {
-        let env = bed::start(name, members, false).await?;
+        let env = bed::start_dropping(name, members, false).await?;
         bed::as_after_init(&env).await?;
         for target in [BY_HAND, PUBLISHED] {
             env.cluster.table_with_rows(DATABASE, target, ROWS, 0).await?;

@@ -17,7 +17,7 @@ const WITHIN: Duration = Duration::from_secs(60);
 const TARGET: &str = "orders";
 
 pub async fn measure() -> Result<Vec<Figure>> {
-    let mut env = bed::start("idle", 2, true).await?;
+    let mut env = bed::start_dropping("idle", 2, true).await?;
     env.cluster.table_with_rows(DATABASE, TARGET, ROWS, 0).await?;
     bed::candidate(&env, TARGET, 0).await?;
     let first = bed::publication(TARGET, 0);

@@ -20,7 +20,7 @@ const FILE_GOAL: f64 = 1.5;
 const MEMORY_GOAL: f64 = 64.0;
 
 pub async fn measure() -> Result<Vec<Figure>> {
-    let env = bed::start("load", 2, false).await?;
+    let env = bed::start_dropping("load", 2, false).await?;
     env.cluster.create_database(DATABASE).await?;
     for table in ["orders", "by_hand"] {
         env.cluster

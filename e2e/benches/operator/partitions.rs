@@ -15,8 +15,11 @@ pub async fn measure() -> Result<Vec<Figure>> {
     let env = bed::start("partitions", 2, false).await?;
     env.cluster.create_database(DATABASE).await?;
     env.cluster
-        .sql_everywhere(&format!("GRANT ALTER DELETE, SYSTEM SYNC REPLICA ON {DATABASE}.* TO {PUBLISHER}"))
+        .sql_everywhere(&format!(
+            "GRANT ALTER DELETE, ALTER SETTINGS, SYSTEM SYNC REPLICA ON {DATABASE}.* TO {PUBLISHER}"
+        ))
         .await?;
+    env.cluster.sql_everywhere(&format!("GRANT TABLE ENGINE ON ReplicatedMergeTree TO {PUBLISHER}")).await?;
     let (rows, few) = (bed::sized(100_000, 100), bed::sized(10, 1));
     let tables = [("small", few), ("large", 10 * few)];
     for (target, partitions) in tables {

@@ -23,7 +23,7 @@ enum Way {
 }
 
 pub async fn measure() -> Result<Vec<Figure>> {
-    let env = bed::start("sets", 2, false).await?;
+    let env = bed::start_dropping("sets", 2, false).await?;
     let targets: Vec<String> = (0..bed::sized(10, 2)).map(|at| format!("t{at}")).collect();
     for target in &targets {
         env.cluster.table_with_rows(DATABASE, target, ROWS, 0).await?;

@@ -1,4 +1,4 @@
-# The target is empty but was written to before, so its publication has discardWrites, and `targetWrites: Refuse` does not stop it.
+# The target is empty but was written to before, so its publication has discardWrites, which waives a write before the last check.
 steps:
   - old: CREATE TABLE events ENGINE = MergeTree ORDER BY id AS SELECT number AS id FROM numbers(10)
   - run: import $db

@@ -8,7 +8,7 @@ steps:
       CREATE TABLE target__pub_new AS target ENGINE = MergeTree ORDER BY (n, id);
       INSERT INTO target SELECT number, 0 FROM numbers(100);
       UPDATE target SET n = 1 WHERE id < 10;
-      CREATE ROW POLICY few ON {db}.target, {db}.target__pub_new USING id < 5 TO {db}_operator;
+      CREATE ROW POLICY few ON {db}.* USING id < 5 TO {db}_operator;
   - rebuild: {candidate: target__pub_new}
   - expect: {status: Succeeded}
   - rows:

@@ -18,6 +18,7 @@ pub async fn start(ui: &Terminal, external: &External) -> Result<Environment, Fa
     let control_plane = ControlPlane::elsewhere(&kubeconfig, &work.subdir("kubernetes")?).await?;
     let chart = ChartInstall::default();
     let env = Environment {
+        drops_old_tables: false,
         operators: Vec::new(),
         proxies: Vec::new(),
         cluster: ClickHouseCluster::external(external),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::time::Duration;
 
 use serde_json::Value;
 use uuid::Uuid;
@@ -14,9 +15,11 @@ use crate::environment::Environment;
 use crate::error::{Context, Error, Result};
 use crate::evidence::Slot;
 use crate::manifests;
+use crate::poll::{Seen, eventually};
 
 /// Leaves room for the names of conditions.
 const MESSAGE_WIDTH: usize = 72;
+const EXPIRES_WITHIN: Duration = Duration::from_secs(120);
 /// In the order in which they come true.
 const CONDITIONS: [&str; 7] = [
     "Admitted",
@@ -120,6 +123,25 @@ pub fn expect_replaced(tables: &Tables, sample: &Sample, new: &Table, old: Uuid)
         expect("the old table is retained", &kept, &true)?;
     }
     Ok(())
+}
+
+/// The generation that the first replica has under a retired name.
+pub fn retained(tables: &Tables) -> Result<Uuid> {
+    let kept = tables.iter().flatten().find(|(name, _)| name.contains("__retired_"));
+    kept.map(|(_, table)| table.generation).context("a retained table")
+}
+
+/// Waits until no replica has this generation. The operator drops it in the background.
+pub async fn expired(env: &Environment, generation: Uuid) -> Result<()> {
+    let list = format!("SELECT name FROM system.tables WHERE toString(uuid) = '{generation}'");
+    eventually(EXPIRES_WITHIN, "the retained table has expired", || async {
+        let mut left = Vec::new();
+        for member in &env.cluster.members {
+            left.extend(member.rows(&list).await?.concat());
+        }
+        Ok(Seen::when(left.is_empty(), left.join(", ")))
+    })
+    .await
 }
 
 /// What the object itself says of its way, one line for each condition.

@@ -66,6 +66,7 @@ pub async fn processes(ui: &Terminal, shards: &[usize], publisher: bool) -> Resu
     let operator_kubeconfig = control_plane.operator_kubeconfig(&installed).await?;
 
     let mut env = Environment {
+        drops_old_tables: false,
         operators: Vec::new(),
         proxies: Vec::new(),
         cluster,

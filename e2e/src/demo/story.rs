@@ -69,7 +69,8 @@ pub async fn existing_target(ui: &Terminal, env: &Environment) -> Result<()> {
     ui.text("Tables on each replica now:");
     proof::show_tables(ui, env, &sample, &after, &names);
     proof::expect_replaced(&after, &sample, &Table { rows: new_rows, generation: new }, old)?;
-    ui.proved("every replica serves the new table, and keeps the old one for a day under a retired name");
+    ui.proved("every replica serves the new table, and keeps the old one under a retired name");
+    ui.text("    for a day, or until the next publication has succeeded");
 
     let operation = operation(&object)?;
     let entries = proof::entries(env, &operation).await?;
@@ -136,7 +137,8 @@ pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     let before = proof::tables(env, &sample).await?;
     let (old, new) =
         (proof::generation(&before, &sample.target)?, proof::generation(&before, &sample.candidate)?);
-    let names = [(old, "old"), (new, "new")];
+    let oldest = proof::retained(&before)?;
+    let names = [(oldest, "oldest"), (old, "old"), (new, "new")];
     let member = env.cluster.member(PAUSED)?;
     member.ddl_pause().await?;
     ui.text(&format!("{paused}:"));
@@ -172,6 +174,7 @@ pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     ui.text(&format!("{paused}: the demo kills the slow statement."));
     member.ddl_resume().await?;
     watch.follow(ui, succeeded).await?;
+    ui.during("the oldest table expires", proof::expired(env, oldest)).await?;
     let after = proof::tables(env, &sample).await?;
     ui.line("");
     proof::show_tables(ui, env, &sample, &after, &names);
@@ -183,7 +186,8 @@ pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     ui.proved(
         "both replicas serve the new table, and Keeper still has one EXCHANGE entry for this candidate",
     );
-    slot(ui, env, &sample, &operation).await
+    ui.proved("the oldest table has expired, and the old one is kept in its place for a rollback");
+    Ok(())
 }
 
 fn expect_partial(tables: &Tables, sample: &Sample, (old, new): (uuid::Uuid, uuid::Uuid)) -> Result<()> {
@@ -209,6 +213,7 @@ pub async fn summary(ui: &Terminal, env: &Environment, chapter: u8) -> Result<()
         "Keeper has exactly 3 EXCHANGE entries for shop.orders, one for each publication and one for the rollback.",
         "A check kept a duplicate key out of shop.payments, and the corrected table waited for its approval.",
         "The operator retired each old table only after it verified that every replica served the new table.",
+        "It dropped the first old table of shop.orders only after the second publication had succeeded.",
     ] {
         ui.text(line);
     }

@@ -14,13 +14,23 @@ pub struct Case {
     pub play: Play,
     pub by_default: bool,
     pub long: bool,
+    pub drops_old_tables: bool,
     pub on_foreign_servers: bool,
     pub needs: Option<&'static str>,
 }
 
 /// A case that runs with its area, in CI's rotation and in `make test-full`.
 pub const fn case(name: &'static str, shape: usize, play: Play) -> Case {
-    Case { name, shape, play, by_default: false, long: false, on_foreign_servers: false, needs: None }
+    Case {
+        name,
+        shape,
+        play,
+        by_default: false,
+        long: false,
+        drops_old_tables: false,
+        on_foreign_servers: false,
+        needs: None,
+    }
 }
 
 impl Case {
@@ -33,6 +43,11 @@ impl Case {
     /// minutes, and for one that plays all inputs where the area plays a few.
     pub const fn long(self) -> Self {
         Self { long: true, ..self }
+    }
+
+    /// Its cluster has `retain.seconds: 0`. That is for a case about the DROP that ends a publication.
+    pub const fn dropping(self) -> Self {
+        Self { drops_old_tables: true, ..self }
     }
 
     /// Runs only if this variable names a program that `tools/setup` does not install.

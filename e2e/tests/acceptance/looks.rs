@@ -318,6 +318,11 @@ impl Stage {
         self.expect_tables(&tables).await
     }
 
+    /// Keeper has one EXCHANGE and one RENAME, and a DROP only if the case asks for that.
+    pub async fn queued_one_swap(&self) -> Result<()> {
+        self.expect_entries(1, 1, self.env.drops_old_tables.into()).await
+    }
+
     /// EXCHANGE, RENAME and DROP entries in Keeper.
     pub async fn expect_entries(&self, exchange: usize, rename: usize, drop: usize) -> Result<()> {
         for (kind, wanted) in [("EXCHANGE", exchange), ("RENAME", rename), ("DROP", drop)] {

@@ -28,6 +28,7 @@ mod rollback;
 mod sets;
 mod shards;
 mod swap;
+mod writes;
 
 use case::Case;
 use libtest_mimic::Arguments;
@@ -58,6 +59,7 @@ const AREAS: &[(&str, &[&[Case]])] = &[
     ("sets", sets::AREA),
     ("shards", shards::AREA),
     ("swap", swap::AREA),
+    ("writes", writes::AREA),
 ];
 
 fn main() {
@@ -72,11 +74,11 @@ fn main() {
     let selection = Selection::from_env(external.is_some(), arguments.filter.clone());
     let mut selected = selection.cases();
     // Cases that can reuse a stage stay together. Large clusters and long cases go first, so that all threads end together.
-    selected.sort_by_key(|(lane, case)| (*lane, Reverse(case.shape), !case.long));
+    selected.sort_by_key(|(lane, case)| (*lane, Reverse(case.shape), !case.long, case.drops_old_tables));
     let trials = selected.into_iter().map(|(lane, case)| {
         let (runtime, stages) = (Arc::clone(&runtime), Arc::clone(&stages));
         let engine = external.as_ref().map_or(lane.name(), |external| &external.engine);
-        trial::timed(engine, case.name, move || runtime.block_on(stages.run(case.shape, lane, case.play)))
+        trial::timed(engine, case.name, move || runtime.block_on(stages.run(lane, &case)))
     });
     let files = rebuild::files::trials(&selection, &runtime);
     // What the operator uses of its rights counts when everything was played (tools/rights).

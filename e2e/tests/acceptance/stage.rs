@@ -1,7 +1,7 @@
 //! One environment for each shape of cluster and server line, started when first needed, and a database of its own for
 //! each case.
 
-use crate::case::Play;
+use crate::case::Case;
 use crate::shapes::replicas_by_shard;
 use publication_e2e::cluster::{External, HOLD_TABLE, Lane};
 use publication_e2e::ddl::{DdlEntry, count_kind};
@@ -95,6 +95,9 @@ impl Stage {
         self.env.clear_faults().await?;
         self.one_operator().await?;
         self.env.control_plane.forget_publications().await?;
+        // One that is blocked for good is left to the caller, who takes another stage.
+        let expired = async || Ok(Seen::when(!self.has_unfinished_expiry().await?, "an expiry"));
+        eventually(Duration::from_secs(10), "the end of each expiry", expired).await.ok();
         self.tidy_servers().await?;
         self.forget_records().await?;
         if std::mem::take(&mut self.servers_changed) {
@@ -329,11 +332,25 @@ impl Stage {
         Ok(())
     }
 
-    /// Every member serves exactly this many rows and nothing but the target is left.
+    /// One EXCHANGE and one RENAME, and a DROP only if the case asks for that.
+    pub async fn executed_one_swap(&self) -> Result<()> {
+        self.expect_executed(1, 1, self.env.drops_old_tables.into()).await
+    }
+
+    /// A condition on `system.tables` that leaves out the old tables which the case's cluster keeps.
+    pub fn unless_retained(&self) -> &'static str {
+        if self.env.drops_old_tables { "" } else { "AND NOT startsWith(name, 'orders__retired_')" }
+    }
+
+    /// Every member serves exactly this many rows and nothing is left but the target and, by default, its old table.
     pub async fn published(&self, rows: u64) -> Result<()> {
         let counts = self.env.cluster.counts(&self.database, "orders").await?;
         expect("rows of the target by member", &counts, &vec![rows; counts.len()])?;
-        let tables = format!("SELECT name FROM system.tables WHERE database = '{}'", self.database);
+        let tables = format!(
+            "SELECT name FROM system.tables WHERE database = '{}' {}",
+            self.database,
+            self.unless_retained()
+        );
         for member in 0..counts.len() {
             let names = self.env.cluster.sql(member, &tables).await?;
             expect("tables left", &names.trim(), &"orders")?;
@@ -376,16 +393,18 @@ impl Stages {
         Stage::start(shape, lane, self.external.clone()).await
     }
 
-    pub async fn run(&self, shape: usize, lane: Lane, case: Play) -> Result<()> {
+    pub async fn run(&self, lane: Lane, case: &Case) -> Result<()> {
         let mut stage = loop {
-            let mut stage = self.take(shape, lane).await?;
+            let mut stage = self.take(case.shape, lane).await?;
+            stage.platform_changed |= stage.env.drops_old_tables != case.drops_old_tables;
+            stage.env.drops_old_tables = case.drops_old_tables;
             stage.next().await?;
             if self.external.is_some() || !stage.has_unfinished_expiry().await? {
                 break stage;
             }
         };
         // A failed case may have left its fault in place, so its stage ends with it.
-        case(&mut stage).await.map_err(|error| stage.env.explain(&error))?;
+        (case.play)(&mut stage).await.map_err(|error| stage.env.explain(&error))?;
         if !stage.spoilt {
             self.free.lock().await.push(stage);
         }

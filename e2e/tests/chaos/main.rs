@@ -79,6 +79,8 @@ fn parse(text: &str) -> Vec<u64> {
 async fn run(seed: u64) -> Result<()> {
     let options = Options { name: format!("chaos-{seed}"), ..Options::default() };
     let mut env = Environment::start(options).await?;
+    // A target can retain four tables on purpose here, which would block a publication without `retain`.
+    env.drops_old_tables = true;
     env.apply_platform().await?;
     let cluster = Discovered::start(&env).await?;
     let mut patch = json!({"spec": cluster.spec});
@@ -97,9 +99,10 @@ async fn run(seed: u64) -> Result<()> {
 async fn rounds(env: &mut Environment, cluster: &Discovered, seed: u64) -> Result<()> {
     let (mut rng, mut ledger, mut done) = (StdRng::seed_from_u64(seed), Ledger::new(), Vec::new());
     env.cluster.create_database(DATABASE).await?;
-    for right in
-        [&format!("ALTER DELETE, SYSTEM SYNC REPLICA ON {DATABASE}.*"), "TABLE ENGINE ON ReplicatedMergeTree"]
-    {
+    for right in [
+        &format!("ALTER DELETE, ALTER SETTINGS, SYSTEM SYNC REPLICA ON {DATABASE}.*"),
+        "TABLE ENGINE ON ReplicatedMergeTree",
+    ] {
         env.cluster.sql_everywhere(&format!("GRANT {right} TO {PUBLISHER}")).await?;
     }
     for target in (0..TARGETS).map(target) {

@@ -272,15 +272,13 @@ async fn follow_the_page(lane: Lane) {
         assert_eq!(rates.trim(), "CHF\t107\nGBP\t115\nUSD\t86");
     }
     the_page_shows_the_cluster_that_init_created(&reader).await;
-    let tables = reader.cluster.sql(0, "SHOW TABLES FROM shop NOT LIKE 'rates'").await.unwrap();
-    let tables: Vec<&str> = tables.lines().collect();
-    assert_eq!((tables.len(), tables[0]), (3, "orders"), "the new table and the retained ones");
-    let mut retained = Vec::new();
-    for table in &tables[1..] {
-        retained.push(reader.cluster.counts("shop", table).await.unwrap());
-    }
-    retained.sort();
-    assert_eq!(retained, [[1000, 1000], [1200, 1200]]);
+    let tables = eventually(SOON, "only the new table and the last old one are left", || async {
+        let tables = reader.cluster.rows(0, "SHOW TABLES FROM shop NOT LIKE 'rates'").await?.concat();
+        Ok(if tables.len() == 2 { Seen::Done(tables) } else { Seen::not_yet(tables.join(", ")) })
+    });
+    let tables: Vec<String> = tables.await.unwrap();
+    assert_eq!(tables[0], "orders");
+    assert_eq!(reader.cluster.counts("shop", &tables[1]).await.unwrap(), [1200, 1200]);
     let key = "SELECT sorting_key FROM system.tables WHERE database = 'shop' AND name = 'orders'";
     assert_eq!(reader.cluster.sql(1, key).await.unwrap().trim(), "day, id");
     let entries = reader.zookeeper.keeper().ddl_entries().await.unwrap();

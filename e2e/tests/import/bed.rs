@@ -77,6 +77,8 @@ impl NewCluster {
         let object = self.env.control_plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await?;
         self.spec = object.context("the PublicationCluster")?["spec"].take();
         self.spec["access"][0]["databases"] = json!([{"prefix": "shop"}]);
+        // A merge patch removes what a case has set only if it names the field.
+        self.spec["targetWrites"] = Value::Null;
         self.amend(&json!({})).await
     }
 

@@ -4,12 +4,14 @@ use super::in_process;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::leash::Leashed;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, merge, secret};
-use publication_e2e::proxy::{Fault, Overlay, Rule};
+use publication_e2e::poll::{Seen, eventually};
+use publication_e2e::proxy::{Fault, Overlay, Rewriter, Rule, Statement};
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Environment, Options, paths};
 use serde_json::{Value, json};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 pub const WITHIN: Duration = Duration::from_secs(240);
@@ -29,9 +31,26 @@ fn unavoidable_risk() -> Option<&'static str> {
     in_process::is_lts().then_some("LostInserts")
 }
 
+/// The engine lacks `system.zookeeper`. A server shows no nodes of plain tables there, so that read gets no rows (X-5, X-6).
+struct NoNodes;
+
+impl Rewriter for NoNodes {
+    fn rewrite(&self, statement: &Statement) -> Option<String> {
+        const OF_TABLES: &str = "WHERE path IN (SELECT arrayJoin(arrayPushBack(";
+        const EMPTY: &str = "(SELECT '' AS path, '' AS name, '' AS value, toDateTime(0) AS ctime, \
+                             toInt64(0) AS czxid, toInt64(0) AS pzxid WHERE 0)";
+        let read = format!("FROM system.zookeeper {OF_TABLES}");
+        statement
+            .text
+            .contains(&read)
+            .then(|| statement.text.replace(&read, &format!("FROM {EMPTY} {OF_TABLES}")))
+    }
+}
+
 /// Fields are dropped from the top, so the engines end before their directory is removed.
 pub struct Bed {
     pub env: Environment,
+    _no_nodes: Arc<NoNodes>,
     _engines: Vec<Leashed>,
     _zookeeper: ZooKeeper,
     work: WorkDir,
@@ -52,7 +71,9 @@ impl Bed {
         let setup =
             Options { name: format!("newest-{name}"), external: Some(external), ..Options::default() };
         let env = Environment::start(setup).await.unwrap();
-        let mut bed = Self { env, _engines: engines, _zookeeper: zookeeper, work };
+        let no_nodes = Arc::new(NoNodes);
+        env.proxies.iter().for_each(|proxy| proxy.rewrite_with(&no_nodes));
+        let mut bed = Self { env, _no_nodes: no_nodes, _engines: engines, _zookeeper: zookeeper, work };
         if shards > 1 {
             bed.keep_shards_apart();
         }
@@ -106,6 +127,16 @@ impl Bed {
     /// With all rights, on the first engine.
     pub async fn sql(&self, statement: &str) -> String {
         self.env.cluster.sql(0, statement).await.unwrap().trim().to_owned()
+    }
+
+    /// A candidate that is created in the second of its plain target's last write is refused (X-6).
+    pub async fn next_second(&self) {
+        let begun = self.sql("SELECT now()").await;
+        let passed = eventually(WITHIN, "the next second", || async {
+            let now = self.sql("SELECT now()").await;
+            Ok(Seen::when(now != begun, now))
+        });
+        passed.await.unwrap();
     }
 
     pub async fn run_all(&self, statements: &[&str]) {

@@ -39,7 +39,7 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
     let live = Live { cluster, zookeeper, _work: work };
     // Declared last, so that it ends before its directory is removed.
     let _engine = engine;
-    live.cluster.sql(0, "GRANT ALTER DELETE ON shop.* TO publisher").await.unwrap();
+    live.cluster.sql(0, "GRANT ALTER DELETE, ALTER SETTINGS ON shop.* TO publisher").await.unwrap();
     let root = RootId::draw(&random(7));
     live.cluster.create_database(CONTROL).await.unwrap();
     for statement in TABLES.iter().copied().chain([sql::control_table_text(CONTROL, root).text()]) {
@@ -101,7 +101,7 @@ async fn a_replicated_database_passes_on_every_change_but_a_replace() {
     let atomic = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, atomic.replace("Atomic", "Replicated('/shop', 's', 'r')")).unwrap();
     // The engine is restarted after a GRANT.
-    cluster.sql(0, "GRANT ALTER DELETE ON shop.* TO publisher").await.unwrap();
+    cluster.sql(0, "GRANT ALTER DELETE, ALTER SETTINGS ON shop.* TO publisher").await.unwrap();
 
     let from = "FROM shop.orders__part_1";
     let replace =

@@ -44,6 +44,7 @@ async fn a_profile_that_changes_how_the_server_answers_is_overridden() {
         let profile = Arc::new(profile);
         bed.env.proxies[0].rewrite_with(&profile);
         let name = format!("orders__pub_{number}");
+        bed.next_second().await;
         bed.sql(&format!("CREATE TABLE shop.{name} AS shop.orders")).await;
         bed.sql(&format!("INSERT INTO shop.{name} VALUES ({number})")).await;
         let check = json!({"name": "own", "sql": "SELECT 1 FROM {candidate:Identifier} WHERE id = 0"});

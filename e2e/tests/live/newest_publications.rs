@@ -87,6 +87,7 @@ async fn whole_tables(bed: &Bed) {
 // proves: T-2
 async fn partitions(bed: &Bed) {
     table(bed, "visits", PLAIN, &[10, 20, 30]).await;
+    bed.next_second().await;
     table(bed, "visits__part_1", &PARENTHESISED.replace("id + 1", "id + 2"), &[11, 21]).await;
     let terms = json!({"partitions": ["1", "2"], "retain": {"seconds": 3600}});
     let other = bed.apply_until(publication("visits", "part_1", 2).with(terms.clone()), "Blocked").await;
@@ -102,6 +103,7 @@ async fn partitions(bed: &Bed) {
 async fn a_set_with_a_reference(bed: &Bed) {
     for target in ["parents", "children"] {
         table(bed, target, PLAIN, &[10]).await;
+        bed.next_second().await;
         table(bed, &format!("{target}__pub_1"), PLAIN, &[20]).await;
     }
     let link = json!({"name": "parent", "columns": ["id"], "table": "parents", "referencedColumns": ["id"]});
@@ -116,11 +118,13 @@ async fn a_set_with_a_reference(bed: &Bed) {
 /// The second EXCHANGE swaps the tables back.
 async fn a_repair(bed: &Bed) {
     table(bed, "stock", PLAIN, &[10]).await;
+    bed.next_second().await;
     table(bed, "stock__pub_1", PLAIN, &[20]).await;
     bed.env
         .rule(Rule::new(Fault::SendTwice).kind(StatementKind::Exchange).containing("stock__pub_1"))
         .unwrap();
-    bed.apply_until(publication("stock", "pub_1", 1), "Succeeded").await;
+    let dropping = publication("stock", "pub_1", 1).with(json!({"retain": {"seconds": 0}}));
+    bed.apply_until(dropping, "Succeeded").await;
     assert_ids(bed, "stock", &[20]).await;
     assert_eq!(bed.sql("SHOW TABLES FROM shop LIKE 'stock%'").await, "stock");
 }
@@ -154,7 +158,9 @@ async fn an_incremental_view(bed: &Bed) {
         "SYSTEM REFRESH VIEW shop.tail",
         "SYSTEM WAIT VIEW shop.tail",
     ];
-    for (name, ids) in [("clicks", &[10, 20][..]), ("clicks__part_1", &[10, 11]), ("clicks__pub_1", &[30])] {
+    table(bed, "clicks", &format!("{PLAIN} {STREAMING}"), &[10, 20]).await;
+    bed.next_second().await;
+    for (name, ids) in [("clicks__part_1", &[10, 11][..]), ("clicks__pub_1", &[30])] {
         table(bed, name, &format!("{PLAIN} {STREAMING}"), ids).await;
     }
     bed.sql(&format!("CREATE TABLE shop.seen {PLAIN}")).await;
@@ -179,6 +185,7 @@ async fn an_incremental_view(bed: &Bed) {
     bed.run_all(&VIEW).await;
     assert_ids(bed, "seen", &[10, 11, 20]).await;
 
+    bed.next_second().await;
     table(bed, "seen__pub_1", PLAIN, &[50]).await;
     bed.apply_until(publication("seen", "pub_1", 1), "Succeeded").await;
     bed.sql("INSERT INTO shop.clicks (id, day) VALUES (60, 6)").await;

@@ -391,6 +391,9 @@ async fn tables_that_the_server_would_no_longer_create_are_copied() {
         )
     };
     for table in ["rebuilt", "loaded", "replaced", "replaced__part_1"] {
+        if table.contains("__part_") {
+            bed.next_second().await;
+        }
         create(table).await;
         bed.sql(&format!("INSERT INTO shop.{table} {}", rows(table))).await;
     }

@@ -12,6 +12,7 @@ use libtest_mimic::{Arguments, Trial};
 use publication_e2e::cluster::Lane;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::condition;
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Options, Result, paths, trial};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -278,6 +279,12 @@ async fn builders_publish_and_git_may_come_again(bed: &Bed) -> Result<()> {
     bed.env.wait_outcome(SPACE, second["metadata"]["name"].as_str().unwrap(), "Succeeded", SOON).await?;
     bed.page("guides/gitops.md", "wait-cluster").await?;
     assert_eq!(rows().await?, [5, 5]);
+
+    let expired = eventually(SOON, "the first old table has expired", || async {
+        let kept = bed.env.cluster.rows(0, "SHOW TABLES FROM shop LIKE 'orders__retired_%'").await?;
+        Ok(Seen::when(kept.len() == 1, format!("{kept:?}")))
+    });
+    expired.await?;
 
     // After a prune or a restore both objects come anew, in any order: nothing is sent.
     let sent = bed.env.ddl_entries().await?.len();

@@ -98,17 +98,21 @@ async fn start_released() -> Environment {
     env
 }
 
-/// Every member serves the table that the released operator's record names as desired, and has no other table.
+/// Every member serves the table that the released operator's record names as desired. The old table is dropped, as that operator
+/// would have done. Only a publication that is admitted anew keeps it.
 async fn assert_finished(env: &Environment, database: &str, left: &Slot) {
     env.wait_outcome(SPACE, &publication(database).name, "Succeeded", SOON).await.unwrap();
     let now = slot(env, database).await.unwrap().unwrap();
     assert_eq!((now.phase.as_str(), &now.operation_id), ("COMPLETED", &left.operation_id), "{database}");
     assert_eq!(exchanges(env, database).await, 1, "{database}");
-    let tables = format!("SELECT name, uuid FROM system.tables WHERE database = '{database}'");
+    let tables = format!("SELECT name, uuid FROM system.tables WHERE database = '{database}' ORDER BY name");
     let executed = |query: &&String| query.starts_with("EXCHANGE") && query.contains(&format!("{database}."));
     for member in &env.cluster.members {
         let uuid = now.desired()["uuid"].as_str().unwrap();
-        assert_eq!(member.rows(&tables).await.unwrap(), [[TARGET, uuid]], "{database}");
+        let found = member.rows(&tables).await.unwrap();
+        assert_eq!(found[0], [TARGET, uuid], "{database}");
+        assert_eq!(found.len(), 1 + usize::from(left.phase == "RELEASED"), "{database}: {found:?}");
+        assert!(found[1..].iter().all(|row| row[0].starts_with("orders__retired_")), "{database}: {found:?}");
         assert_eq!(member.ddl_executed().await.unwrap().iter().filter(executed).count(), 1, "{database}");
     }
     // A released record is admitted anew, with the rebuilt candidate.

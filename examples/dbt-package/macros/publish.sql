@@ -30,12 +30,16 @@
         {% do log(table.relation ~ ' is dropped until this run builds it again, because ' ~ model.name ~ ' changed its columns.', info=true) %}
       {%- endfor -%}
       {{ return(log(model.name ~ ' is live. ' ~ answer.why)) }}
+    {%- elif answer.code == 'LATE_WRITES' -%}
+      {% do exceptions.raise_compiler_error(target ~ ' is published, but somebody wrote to it meanwhile. ' ~ answer.why) %}
     {%- elif answer.outcome != 'Failed' -%}
       {% do exceptions.raise_compiler_error(
         target ~ ' may still go live: its request is withdrawn, but has not ended. ' ~ answer.why
         ~ (' The next run creates ' ~ dropped | join(', ', attribute='relation') ~ ' again.' if dropped)) %}
     {%- endif -%}
-    {%- set obstacle = way != 'partitions' and publication.publication_obstacle(answer.code, target, candidate) -%}
+    {#- Dropping a view would not lift a refusal for a materialized view that goes stale. -#}
+    {%- set has_stale_views = answer.code == 'DEPENDENTS_PRESENT' and 'StaleViews' in answer.why -%}
+    {%- set obstacle = way != 'partitions' and not has_stale_views and publication.publication_obstacle(answer.code, target, candidate) -%}
     {%- if not obstacle -%}
       {%- for table in dropped | reverse %}{% do run_query(table.definition) %}{% endfor -%}
       {#- A Merge pattern that this user cannot see may be reading it. -#}
@@ -44,7 +48,8 @@
         target ~ ' was not published, and is unchanged. ' ~ answer.why
         ~ (' If a view of this project would break, select it too, with dbt build and not dbt retry.'
            ~ ' For a dictionary, build both once with the old and the new column, and then remove the old one.'
-           if answer.code == 'DEPENDENTS_PRESENT')
+           if answer.code == 'DEPENDENTS_PRESENT' and not has_stale_views)
+        ~ (" In dbt, accept it with meta={'publication_accept': ['StaleViews']}." if has_stale_views)
         ~ (' ' ~ dropped | join(', ', attribute='relation') ~ ' cannot stay during this change, and would be missing until it is approved.'
            ~ ' Drop or change that first.' if dropped and answer.code == 'APPROVAL_REQUIRED')) %}
     {%- endif -%}

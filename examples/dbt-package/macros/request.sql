@@ -35,7 +35,7 @@
   {%- if answer.outcome in ['Succeeded', 'Failed'] %}{{ return(answer) }}{% endif -%}
 
   {%- set last = publication.publication_withdraw(id, wait=not answer.silent) -%}
-  {%- if last.outcome == 'Succeeded' %}{{ return(last) }}{% endif -%}
+  {%- if last.outcome == 'Succeeded' or last.code == 'LATE_WRITES' %}{{ return(last) }}{% endif -%}
   {#- The reason for giving up says more than that the request was withdrawn. -#}
   {% do answer.update(outcome=last.outcome) %}
   {{ return(answer) }}

@@ -157,7 +157,8 @@
   {%- for level in levels + (own.approval | reject('in', levels) | list) if level in own.approval -%}
     {% do spec.update(approval=level) %}
   {%- endfor -%}
-  {%- if own.retain %}{% do spec.update(retain=own.retain | max(attribute='seconds')) %}{% endif -%}
+  {#- A model without a retention keeps its old table too, so 0 applies only if all have it. -#}
+  {%- if own.retain | selectattr('seconds') | list or own.retain | length == specs | length %}{% do spec.update(retain=own.retain | max(attribute='seconds')) %}{% endif -%}
   {%- if own.admissionDeadlineSeconds %}{% do spec.update(admissionDeadlineSeconds=own.admissionDeadlineSeconds | min) %}{% endif -%}
   {{ return('---\n' ~ toyaml({
     'apiVersion': 'clickhouse.dpone.dev/v1alpha1',

@@ -83,7 +83,7 @@
 {#- The model's `publication_*` keys of `meta`, without the prefix. A misspelt or misplaced key would silently drop a check. -#}
 {% macro publication_options() %}
   {%- set known = ['checks', 'approval', 'retain_seconds', 'deadline_seconds', 'distribute_by', 'allow_empty', 'allow_empty_shards',
-    'allow_local_sources', 'discard_writes', 'enabled'] -%}
+    'allow_local_sources', 'discard_writes', 'accept', 'enabled'] -%}
   {%- for key in model['config'] if key.startswith('publication_') -%}
     {% do exceptions.raise_compiler_error(key ~ " belongs in the model's meta: meta={'" ~ key ~ "': ...}") %}
   {%- endfor -%}
@@ -482,7 +482,7 @@
   {%- set spec = {'database': candidate.schema, 'target': target_name, 'candidate': candidate.identifier, 'rows': rows} -%}
   {#- The API server validates the values. -#}
   {%- for option, field in {'checks': 'checks', 'approval': 'approval', 'deadline_seconds': 'admissionDeadlineSeconds',
-    'discard_writes': 'discardWrites'}.items() -%}
+    'discard_writes': 'discardWrites', 'accept': 'accept'}.items() -%}
     {%- if option in options %}{% do spec.update({field: options[option]}) %}{% endif -%}
   {%- endfor -%}
   {%- if 'retain_seconds' in options %}{% do spec.update(retain={'seconds': options.retain_seconds}) %}{% endif -%}

@@ -7,6 +7,7 @@ use super::activity::ActivityAnswer;
 use super::checks::ContentAnswer;
 use super::preflight::{PreflightAnswer, ReplicaFacts};
 use super::{Admitted, Terms};
+use crate::admission::age::Creations;
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
 use crate::observation::generation::GenerationIdentity;
@@ -127,6 +128,13 @@ impl Absence {
 
     pub(crate) fn narrow_activity(&self, answer: &mut ActivityAnswer) {
         if self.explains(answer.replicas.iter().map(|its| &its.server_uuid), answer.failures.len()) {
+            answer.failures.clear();
+        }
+    }
+
+    /// Keeper tells the others of a write that only an absent replica has.
+    pub(crate) fn narrow_creations(&self, answer: &mut Creations) {
+        if answer.failures.len() == self.replicas.replicas().len() {
             answer.failures.clear();
         }
     }

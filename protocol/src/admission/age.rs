@@ -79,7 +79,7 @@ pub(crate) fn judge(names: &Names, admitted: &Admitted, answer: &Creations) -> R
     }
     if own < other {
         let message = format!(
-            "candidate: {} was created before the table that is now {}, and the PublicationCluster has staleCandidates: Refuse",
+            "candidate: {} was created before the table that is now {}, so it may have older rows",
             names.candidate, names.target
         );
         return Err(Rule::X5.blocks(ErrorCode::Superseded, message).remedied(remedies::STALE_CANDIDATE));

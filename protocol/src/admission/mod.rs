@@ -70,6 +70,8 @@ pub struct Admitted {
     pub(crate) partial: Option<Box<crate::record::Partial>>,
     /// what the two tables hold. None if it was not read, and the record then keeps its list.
     pub(crate) loads: Option<Vec<crate::record::Load>>,
+    /// G-7: how far the writes to them have come. The last check reads that again.
+    pub(crate) watch: Option<Box<crate::record::Watch>>,
 }
 
 impl Admitted {
@@ -90,6 +92,7 @@ impl Admitted {
             assessed: None,
             partial: None,
             loads: None,
+            watch: None,
         })
     }
 

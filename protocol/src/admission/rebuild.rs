@@ -12,6 +12,7 @@ use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
+use crate::types::limits::RETAIN_SECONDS_DEFAULT;
 use crate::types::rule::Rule;
 
 /// The rebuild that a publication belongs to.
@@ -25,10 +26,10 @@ pub(crate) struct Gate {
 impl Terms {
     /// Makes these the terms of a rebuild's publication. It is refused until [`Self::read_rebuild`] has found the record.
     pub fn for_rebuild(&mut self, uid: String) {
-        const RETAIN_SECONDS: u64 = 86_400;
         self.rebuild = Some(Gate { uid, record: None });
         (self.automatic_repair, self.allow_empty_shards, self.refuses_stale) = (true, true, false);
-        self.retention.seconds.get_or_insert(RETAIN_SECONDS);
+        self.retention.seconds.get_or_insert(RETAIN_SECONDS_DEFAULT);
+        self.retention.by_default = false;
     }
 
     /// Takes the rebuild's record from the newest answer. An old one does no harm, because the last check reads it again.
@@ -108,7 +109,18 @@ pub(crate) fn referenced() -> Finding {
 pub(crate) fn marked(names: &Names, facts: &PreflightAnswer) -> Option<Finding> {
     let tables = facts.replicas.iter().flat_map(|its| &its.definitions);
     let mut own = tables.filter(|it| it.name.database == names.database && it.name.table == names.candidate);
-    let mark = own.find_map(|it| Mark::ALL.into_iter().find(|mark| mark.is_in(&it.create_query)))?;
+    // A source of partitions takes no insert after its publication, so a delay that it has copied does no harm.
+    let delay = (!names.is_partial()).then_some(Mark::DelayAlways);
+    let marks = Vec::from_iter(Mark::OF_A_REBUILD.into_iter().chain(delay));
+    let mark = own.find_map(|it| marks.iter().find(|mark| mark.is_in(&it.create_query)))?;
+    if *mark == Mark::DelayAlways {
+        let settings = Mark::OF_A_SHORT_DELAY.map(Mark::setting).join(", ");
+        let message = format!(
+            "candidate: {} has copied the settings that delay inserts; on every replica, RESET SETTING {settings}",
+            names.candidate
+        );
+        return Some(Rule::T6.blocks(ErrorCode::CandidateInvalid, message));
+    }
     let message = format!(
         "candidate: {} has {}, which a rebuild has set; let the rebuild end, or reset that setting on every replica",
         names.candidate,

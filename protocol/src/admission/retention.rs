@@ -10,19 +10,60 @@ use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
-use crate::types::limits::RETAINED_MAX;
+use crate::types::limits::{RETAIN_SECONDS_DEFAULT, RETAINED_MAX};
 use crate::types::remedies;
 use crate::types::rule::Rule;
 
-/// How long a rollback keeps the table that it replaces, unless it is told otherwise.
-const ROLLBACK_SECONDS: u64 = 86_400;
+const MAKE_ROOM: &str = "Drop one of the retained tables that `history` lists. Or set retain: with 0 the old table is dropped, and with more it pushes out the oldest one.";
+const SAVE_LATE_WRITES: &str =
+    "Insert the late rows into the live table if you need them, and drop the retained table.";
 
 impl Retention {
     /// What a publication asks for. Zero seconds mean that the old table is dropped, but a rollback always keeps it.
     pub fn asked(seconds: Option<u64>, restores: Option<Digest>) -> Self {
-        let seconds = seconds.filter(|seconds| *seconds > 0).or(restores.map(|_| ROLLBACK_SECONDS));
-        Self { seconds, restores, moves: None }
+        let by_default = seconds.is_none() && restores.is_none();
+        let keeps = by_default || restores.is_some();
+        let seconds = seconds.filter(|seconds| *seconds > 0).or(keeps.then_some(RETAIN_SECONDS_DEFAULT));
+        Self { seconds, by_default, restores, moves: None }
     }
+
+    /// Whether somebody has asked to keep the old table, so that ClickHouse's size limits apply only when it expires (G-3).
+    pub(crate) fn is_on_purpose(&self) -> bool {
+        self.seconds.is_some() && !self.by_default
+    }
+}
+
+/// The generations that this publication may not push out, if they fill the list. Otherwise it is empty.
+pub(crate) fn in_the_way<'a>(
+    asked: &Retention,
+    record: &Record,
+    generations: &'a [Retained],
+) -> Vec<&'a Retained> {
+    let stays = |kept: &&Retained| {
+        let is_on_purpose = !kept.keeping.by_default && kept.until_ms > record.payload.updated_ms;
+        kept.keeping.has_late_writes || (asked.by_default && is_on_purpose)
+    };
+    let all = Vec::from_iter(generations.iter().filter(stays));
+    if all.len() >= RETAINED_MAX && asked.restores.is_none() { all } else { Vec::new() }
+}
+
+pub(crate) fn no_room(record: &Record, oldest: &Retained) -> Finding {
+    let message = format!(
+        "the target retains {RETAINED_MAX} tables that were asked for or have late writes; to make room, run {}",
+        record.drop_statement(oldest)
+    );
+    let remedy = if oldest.keeping.has_late_writes { SAVE_LATE_WRITES } else { MAKE_ROOM };
+    Rule::R9.blocks(ErrorCode::TargetInvalid, message).remedied(remedy)
+}
+
+/// Why a generation that is due stays (G-7).
+pub(crate) fn has_late_writes(record: &Record, kept: &Retained) -> Finding {
+    let message = format!(
+        "{} is kept, because it may have rows from after it was replaced; once you need none of them, run {}",
+        kept.name,
+        record.drop_statement(kept)
+    );
+    Rule::G7.blocks(ErrorCode::LateWrites, message).remedied(SAVE_LATE_WRITES)
 }
 
 /// The generation that a rollback restores; none for another publication.

@@ -165,5 +165,6 @@ pub(crate) fn retained(n: u8) -> Retained {
         placed: false,
         rebuilt: false,
         rows_moved: false,
+        keeping: Default::default(),
     }
 }

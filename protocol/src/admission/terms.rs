@@ -2,7 +2,7 @@
 
 use super::checks::CheckTerms;
 
-/// The default is the plain swap of a whole table, without checks or retention.
+/// Empty terms are the plain swap of a whole table, without checks, guards or retention.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Terms {
     /// P-5: `distributeBy.table`.
@@ -25,6 +25,8 @@ pub struct Terms {
     pub references: super::references::ReferenceTerms,
     /// T-1: `partitions` and `emptyPartitions`.
     pub partitions: super::partitions::PartitionTerms,
+    /// N-10: `accept: [StaleViews]`.
+    pub accepts_stale_views: bool,
     /// `staleCandidates: Refuse`.
     pub refuses_stale: bool,
     /// `targetWrites: Refuse`.
@@ -37,4 +39,11 @@ pub struct Terms {
     pub excuses: Vec<super::absence::Excuse>,
     /// Y-6: `rebuild`.
     pub(crate) rebuild: Option<super::rebuild::Gate>,
+}
+
+impl Terms {
+    /// Whether the operator looks out for writes to the old rows. A rebuild pauses its writers instead (X-6, G-7, T-6).
+    pub(crate) fn watches_writes(&self) -> bool {
+        self.refuses_writes && self.rebuild.is_none()
+    }
 }

@@ -1,9 +1,9 @@
-//! whether a publication would discard rows that were written to the live table.
+//! X-6, G-7: whether rows were written to the live table, or to the old one, that a publication would discard.
 
 use super::age::{Creation, Creations, cannot_tell};
 use super::{Terms, read_failures};
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Load, ReplicaTables, Retained};
+use crate::record::{Load, OldTable, Positions, Record, ReplicaTables, Retained, Watch};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -14,9 +14,11 @@ use std::collections::BTreeMap;
 
 const STOP_WRITERS: &str = "To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and build a new candidate. To drop what they wrote, create a new publication with discardWrites: true (--discard-writes).";
 const UNDO: &str = "To keep those rows, run `rebuild --undo`. To go back without them, create a new rollback with discardWrites: true (--hide-new-rows).";
+const HIDE: &str = "To go back without those rows, create a new rollback with discardWrites: true (--hide-new-rows). They stay in the table that it retains.";
+const TIE: &str = "A table without replication has times in whole seconds. Build a new candidate, and create it at least a second after the last write. If that write came first, set discardWrites: true (--discard-writes).";
 
 /// The last write to one partition, as one replica tells it. Merges and fetches are no writes.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct LastWrite {
     /// The table's UUID.
     pub uuid: String,
@@ -33,11 +35,38 @@ pub struct LastWrite {
     pub block: i64,
     /// The Unix time of the oldest part that has this block. The write was no later.
     pub seconds: i64,
+    /// The highest block number, which no mutation raises.
+    pub part_block: i64,
+    /// An active part has rows.
+    pub has_rows: bool,
+    pub numbering: Numbering,
+}
+
+/// What orders the writes to a table.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub enum Numbering {
+    /// A plain table numbers the blocks of all partitions together.
+    #[default]
+    Plain,
+    /// Keeper's transactions do, since the one that created the table's nodes. They start again after a restore (C-15).
+    Transactions { since: i64 },
+    /// An auxiliary Keeper shows no transactions, and numbers the blocks of each partition apart.
+    ByPartition,
 }
 
 impl LastWrite {
     fn position(&self) -> i64 {
         self.transaction.unwrap_or(self.block)
+    }
+
+    /// Names the replica group. New nodes in Keeper give another name, so all their writes count as later ones.
+    fn position_key(&self) -> String {
+        let since = if let Numbering::Transactions { since } = self.numbering { since } else { 0 };
+        Canonical::new("position/v1").text(&self.group).number(since.cast_unsigned()).digest().short()
+    }
+
+    fn is_tie(&self, created: &Creation) -> bool {
+        self.transaction.zip(created.transaction).is_none() && self.seconds == created.seconds
     }
 
     fn follows(&self, created: &Creation) -> bool {
@@ -52,18 +81,22 @@ impl LastWrite {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Protected {
     SinceCandidate,
+    /// Those since the live table was published.
+    SincePublication,
     /// Those since the switch of the rebuild with this operation id.
     SinceRebuild(Digest),
 }
 
 impl Protected {
     pub(crate) fn by(terms: &Terms, generations: &[Retained]) -> Option<Self> {
-        if !terms.refuses_writes || terms.discards_writes || terms.rebuild.is_some() {
+        if !terms.watches_writes() || terms.discards_writes {
             return None;
         }
         let Some(restored) = terms.retention.restores else { return Some(Self::SinceCandidate) };
         let mut since = generations.iter().skip_while(|kept| kept.operation != restored);
-        since.find(|kept| kept.rebuilt).map(|kept| Self::SinceRebuild(kept.operation))
+        let rebuilt = since.find(|kept| kept.rebuilt).map(|kept| Self::SinceRebuild(kept.operation));
+        // The partitions of a twin are judged by their block numbers, in [`twin_hides_writes`].
+        rebuilt.or((!terms.partitions.apply()).then_some(Self::SincePublication))
     }
 }
 
@@ -76,12 +109,14 @@ pub(crate) struct Writes<'a> {
     candidate: Vec<&'a LastWrite>,
     /// The publication that has made the live table what it still is.
     published: Option<&'a Load>,
+    /// The positions of the live table when it was published.
+    published_at: Option<&'a Positions>,
 }
 
 impl<'a> Writes<'a> {
     pub(crate) fn of(
         tables: &[ReplicaTables],
-        loads: &'a [Load],
+        record: Option<&'a Record>,
         answer: &'a Creations,
     ) -> Result<Self, Finding> {
         read_failures(&answer.failures).map_or(Ok(()), Err)?;
@@ -92,15 +127,28 @@ impl<'a> Writes<'a> {
             Rule::X6.waits(ErrorCode::CandidateNotConverged, message)
         })?;
         let live = last_writes(answer, &old);
-        let published = loads.iter().find(|load| load.version == version(&live));
+        let mut loads = record.iter().flat_map(|record| &record.extension.loads);
+        let (published, published_at) =
+            (loads.find(|load| load.version == version(&live)), record.and_then(Record::live_positions));
         let candidate_has_new_nodes = answer.has_new_nodes(|uuid| is_among(uuid, &new));
-        Ok(Self { created, candidate_has_new_nodes, live, candidate: last_writes(answer, &new), published })
+        Ok(Self {
+            created,
+            candidate_has_new_nodes,
+            live,
+            candidate: last_writes(answer, &new),
+            published,
+            published_at,
+        })
     }
 
     /// What the record keeps. Either table may be live when the operation has ended.
     pub(crate) fn loads(&self, rebuild: Option<Digest>) -> Vec<Load> {
         let own = Load { version: version(&self.candidate), rebuild };
         [own].into_iter().chain(self.published.cloned()).collect()
+    }
+
+    pub(crate) fn watch(&self) -> Watch {
+        Watch { old: positions(&self.live), new: positions(&self.candidate), looked: false }
     }
 
     /// `partitions` is empty for a whole table.
@@ -122,43 +170,118 @@ impl<'a> Writes<'a> {
                 let question = format!("whether {target} was written to after the candidate was created");
                 return Err(cannot_tell(Rule::X6, candidate, &question));
             }
-            Protected::SinceCandidate if self.has_later_write(partitions) => {
-                (format!("was written to after {candidate} was created"), STOP_WRITERS)
-            }
+            Protected::SinceCandidate => match self.later_writes(partitions).as_slice() {
+                [] => return Ok(()),
+                later if later.iter().all(|write| write.is_tie(self.created)) => (
+                    format!(
+                        "was written to in the same second in which {candidate} was created, so the operator cannot tell which came first"
+                    ),
+                    TIE,
+                ),
+                _ => (
+                    format!("was written to after {candidate} was created; keep the new rows with `rebuild`"),
+                    STOP_WRITERS,
+                ),
+            },
+            Protected::SincePublication if self.published.is_none() => match self.published_at {
+                Some(before) if !has_moved(before, &positions(&self.live)) => return Ok(()),
+                Some(_) => {
+                    ("was written to since it was published, and a rollback would hide that".to_owned(), HIDE)
+                }
+                None => (CANNOT_TELL.to_owned(), HIDE),
+            },
             Protected::SinceRebuild(rebuild) if !self.is_as_rebuilt(rebuild) => {
                 ("may have rows from after its rebuild".to_owned(), UNDO)
             }
-            _ => return Ok(()),
+            Protected::SincePublication | Protected::SinceRebuild(_) => return Ok(()),
         };
-        let message = format!(
-            "target: {target} {what}, and targetWrites is Refuse; keep the new rows with `rebuild`, or set discardWrites: true"
-        );
-        Err(Rule::X6.blocks(ErrorCode::Superseded, message).remedied(remedy))
+        Err(refusal(target, &what, remedy))
     }
 
     fn is_as_rebuilt(&self, rebuild: Digest) -> bool {
         self.published.is_some_and(|load| load.rebuild == Some(rebuild))
     }
 
-    fn has_later_write(&self, partitions: &[String]) -> bool {
+    fn later_writes(&self, partitions: &[String]) -> Vec<&LastWrite> {
         let is_whole = partitions.is_empty();
-        let mut replaced = self.live.iter().filter(|it| is_whole || partitions.contains(&it.partition));
-        replaced.any(|write| write.follows(self.created))
+        let replaced = self.live.iter().filter(|it| is_whole || partitions.contains(&it.partition));
+        replaced.copied().filter(|write| write.follows(self.created)).collect()
     }
 }
 
-/// A write that N-3 has seen in flight would reach the old table unnoticed.
+const CANNOT_TELL: &str = "may have been written to since it was published, and a rollback would hide that";
+
+fn refusal(target: &str, what: &str, remedy: &'static str) -> Finding {
+    let message = format!("target: {target} {what}; to go on anyway, set discardWrites: true");
+    Rule::X6.blocks(ErrorCode::Superseded, message).remedied(remedy)
+}
+
+/// Refuses the rollback of partitions, unless they have the block numbers that their publication has left.
+pub(crate) fn twin_hides_writes(
+    terms: &Terms,
+    twin: &Retained,
+    target: &str,
+    now: Digest,
+) -> Option<Finding> {
+    let hides = terms.watches_writes() && !terms.discards_writes && twin.keeping.replaced_by != Some(now);
+    hides.then(|| refusal(target, CANNOT_TELL, HIDE))
+}
+
+/// A write that N-3 has seen in flight would reach the old table.
 pub(crate) fn in_flight(writer: Finding) -> Finding {
     Rule::X6.waits(ErrorCode::DependentsPresent, writer.message).remedied(STOP_WRITERS)
+}
+
+/// Compares the old table with its positions at the last check. `answer` is about that table only (G-7).
+pub(crate) fn look_into(before: &Positions, answer: &Creations) -> OldTable {
+    if has_moved(before, &positions(&furthest(answer.writes.iter().collect()))) {
+        OldTable::Written
+    } else if answer.writes.iter().any(|write| write.has_rows) {
+        OldTable::Untouched
+    } else {
+        OldTable::Empty
+    }
+}
+
+/// The same before an expiry. Only a new part counts there, so that an erasure does not keep the table (G-7).
+pub(crate) fn has_new_part(before: &Positions, answer: &Creations) -> bool {
+    let without_mutations = |write: &LastWrite| LastWrite {
+        transaction: write.transaction.filter(|_| write.part_block == write.block),
+        block: write.part_block,
+        ..write.clone()
+    };
+    let parts = Vec::from_iter(answer.writes.iter().filter(|it| it.has_rows).map(without_mutations));
+    has_moved(before, &positions(&furthest(parts.iter().collect())))
+}
+
+/// Takes one write for each partition of each group.
+fn positions(writes: &[&LastWrite]) -> Positions {
+    let mut all = Positions::new();
+    for write in writes {
+        let position = all.entry(write.position_key()).or_default();
+        *position = match write.numbering {
+            Numbering::Plain => write.block.max(*position),
+            Numbering::Transactions { .. } => write.transaction.max(write.commit).unwrap_or(0).max(*position),
+            Numbering::ByPartition => *position + write.block + 1,
+        };
+    }
+    all
+}
+
+fn has_moved(before: &Positions, now: &Positions) -> bool {
+    now.iter().any(|(group, position)| before.get(group) < Some(position))
 }
 
 fn is_among(uuid: &str, tables: &[&GenerationIdentity]) -> bool {
     tables.iter().any(|table| table.uuid.as_str() == uuid)
 }
 
-/// One for each partition of each group. The replica that had the write first counts, because the others fetched it.
 fn last_writes<'a>(answer: &'a Creations, tables: &[&GenerationIdentity]) -> Vec<&'a LastWrite> {
-    let mut all: Vec<_> = answer.writes.iter().filter(|it| is_among(&it.uuid, tables)).collect();
+    furthest(answer.writes.iter().filter(|it| is_among(&it.uuid, tables)).collect())
+}
+
+/// One for each partition of each group. The replica that had the write first counts, because the others fetched it.
+fn furthest(mut all: Vec<&LastWrite>) -> Vec<&LastWrite> {
     all.sort_by_key(|it| (it.position(), it.commit, it.block, Reverse(it.seconds)));
     let last: BTreeMap<_, _> = all.into_iter().map(|it| ((&it.group, &it.partition), it)).collect();
     last.into_values().collect()

@@ -36,6 +36,7 @@ fn the_size_limit_is_lifted_only_for_the_drop_of_a_partition_source_or_a_retaine
         repeats: 0,
         error: None,
         nonce: None,
+        guard: None,
     };
     let of_partitions = Extension { partial: Some(Box::new(partial)), ..Extension::default() };
     let mut of_expiry = Extension::default();

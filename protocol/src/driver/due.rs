@@ -46,6 +46,7 @@ impl Upkeep {
         let is_open = record.phase.keeps_evidence() && record.epoch > 0 && !record.is_move();
         is_open
             && (self.automatic_repair
+                || record.extension.partial.as_ref().is_some_and(|partial| partial.is_delayed())
                 || record.extension.repair.is_some()
                 || record.extension.rebuild.is_some())
     }
@@ -58,12 +59,17 @@ impl Upkeep {
         let expiry = |due_ms, kept: &Retained| (due_ms, Task::Move(kept.clone(), Destination::Dropped));
         let is_open = |(_, task): &(u64, Task)| !except.contains(task);
         if generations.len() > RETAINED_MAX {
-            // A set's twin that nobody asked to keep must not push out a table that somebody did.
-            // A table that is too large to drop must not stop publications while an older one can go in its place.
-            let droppable = || generations.iter().filter(|kept| self.sizes.against(kept).is_none());
+            // A twin that nobody asked to keep must not push out a table that somebody did, and nothing pushes out late writes.
+            // A table that cannot be dropped must not stop publications while another can go in its place.
+            let open = || generations.iter().filter(|kept| is_open(&expiry(0, kept)));
+            let droppable =
+                || open().filter(|kept| self.sizes.against(kept).is_none() && !kept.keeping.has_late_writes);
+            let is_earlier = |kept: &&Retained| Some(*kept) != generations.last();
             let due = droppable().find(|kept| kept.until_ms <= record.payload.updated_ms);
-            let oldest = droppable().find(|kept| Some(*kept) != generations.last());
-            return due.or(oldest).or(generations.first()).map(|kept| expiry(0, kept)).filter(is_open);
+            let gone = open().filter(is_earlier).find(|kept| self.sizes.lacks(kept));
+            let unasked = droppable().filter(is_earlier).find(|kept| kept.keeping.by_default);
+            let oldest = droppable().find(is_earlier);
+            return due.or(gone).or(unasked).or(oldest).or(open().next()).map(|kept| expiry(0, kept));
         }
         let given_up_ms = record.payload.updated_ms.saturating_add(self.grace_ms);
         let given_up = (generations.iter())

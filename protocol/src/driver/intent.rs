@@ -92,6 +92,7 @@ impl Intent {
             assessed,
             partial,
             loads,
+            watch,
             ..
         } = admitted;
         let before = over.map(|stored| stored.record.tables()).unwrap_or_default();
@@ -104,8 +105,17 @@ impl Intent {
             over.map(|stored| stored.record.inheritance(&record.payload.inventory)).unwrap_or_default();
         let loads = loads.unwrap_or(inherited.loads);
         let references = assessed.map_or(inherited.references, |assessed| assessed.references);
-        record.extension =
-            Extension { retention, database, checked, partial, others, loads, references, ..inherited };
+        record.extension = Extension {
+            retention,
+            database,
+            checked,
+            partial,
+            others,
+            loads,
+            watch,
+            references,
+            ..inherited
+        };
         record.bind(by_replica);
         check_size(&record)?;
         Ok(record)
@@ -195,7 +205,11 @@ impl Intent {
 
     /// An object never brings back the table that it was to replace (D-1). Somebody who exchanged the names by hand while it
     /// waited would lose the new generation.
-    fn check_direction(&self, prepared: &[ReplicaTables], now: &[ReplicaTables]) -> Result<(), Finding> {
+    pub(super) fn check_direction(
+        &self,
+        prepared: &[ReplicaTables],
+        now: &[ReplicaTables],
+    ) -> Result<(), Finding> {
         let (target, candidate) = (&self.names.target, &self.names.candidate);
         let was_target = |uuid: &TableUuid| {
             self.replaces.as_ref() == Some(uuid) || predecessors(prepared).any(|old| old.uuid == *uuid)

@@ -18,7 +18,7 @@ use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::replicas::{ReplicasAsk, Scope};
-use crate::record::{Destination, Owner, Retained, StoredRecord};
+use crate::record::{Destination, Keeping, Owner, Retained, StoredRecord};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -143,6 +143,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
             placed: false,
             rebuilt: false,
             rows_moved: false,
+            keeping: Keeping::default(),
         };
         let planned = PlannedMove { over: last, generation, to: Destination::Dropped, leftover: true };
         let write = planned.record(&intent, (cluster, database), &answer, (now, &random))?;

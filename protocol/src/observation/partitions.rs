@@ -177,6 +177,8 @@ pub struct TableLog {
     pub entries: Vec<u64>,
     /// The REPLACE_RANGE entries: number, partition id, and whether the entry names the source.
     pub replacements: Vec<(u64, String, bool)>,
+    /// The entries that add a part: number and partition id.
+    pub additions: Vec<(u64, String)>,
 }
 
 /// What one replica answered.
@@ -191,6 +193,8 @@ pub struct ReplicaPartitions {
     pub twin_engine: String,
     /// `index_granularity_bytes` is 0 for a table that does not set it.
     pub fixed_granules: bool,
+    /// The target has no active part, in any partition.
+    pub target_is_empty: bool,
     /// The target's replica is read-only, or has no Keeper session.
     pub readonly: bool,
     /// REPLACE_RANGE entries in the target's replication queue.

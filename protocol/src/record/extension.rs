@@ -65,6 +65,15 @@ pub struct Extension {
     /// The last candidate, and the table before it. Later operations inherit the list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) loads: Vec<Load>,
+    /// The positions of the two tables, unless the platform allows writes to be dropped (G-7).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) watch: Option<Box<super::Watch>>,
+    /// Those of the table that was live when the operation began. See [`super::Record::live_positions`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) live: Option<super::Positions>,
+    /// Somebody has written to the old rows after the last check (G-7, T-6).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub late_writes: Option<super::LateWrites>,
 }
 
 /// A table as it was admitted. While it has this version, nobody has written to it since.
@@ -119,6 +128,32 @@ pub struct Retained {
     /// Its rows are on other shards than those of the table that replaced it (Y-14).
     #[serde(default, rename = "rebalanced", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rows_moved: bool,
+    #[serde(default, skip_serializing_if = "Keeping::is_default")]
+    pub keeping: Keeping,
+}
+
+/// What decides the end of a retained generation, beside its time.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Keeping {
+    /// Nobody has asked for it, so it also expires when a later publication has succeeded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) by_default: bool,
+    /// It has late writes, so only a person drops it (G-7).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_late_writes: bool,
+    /// Its positions when it was replaced. A new part since then keeps it from expiring (G-7).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) positions: Option<super::Positions>,
+    /// Of a twin: [`super::Guard::published`]. While the target still has that, a rollback hides no write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) replaced_by: Option<Digest>,
+}
+
+impl Keeping {
+    pub(super) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 impl Extension {
@@ -197,6 +232,7 @@ impl Record {
             references: self.references_after(),
             spans: self.spans(),
             loads: self.extension.loads.clone(),
+            live: self.live_positions().cloned(),
             placement: self.extension.placement.clone(),
             ..Extension::default()
         };

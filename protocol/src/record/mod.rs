@@ -19,6 +19,7 @@ mod set;
 mod size;
 pub(crate) mod v1;
 pub(crate) mod v2;
+mod writes;
 
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
@@ -36,7 +37,7 @@ pub(crate) use absent::Absent;
 pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub(crate) use extension::Load;
-pub use extension::{Extension, ReplicaTables, Retained};
+pub use extension::{Extension, Keeping, ReplicaTables, Retained};
 pub(crate) use partial::{Group, Mark, PartialStep};
 pub use partial::{Partial, Span, Twin};
 pub use placement::{Lost, Placement, Transition};
@@ -44,6 +45,8 @@ pub use references::{Reference, References, Scanned};
 pub use repair::{Direction, Orderer, Repair, RepairAction, RepairStep};
 pub use retention::{Destination, Move, Retention};
 pub use set::{Commit, Membership, SetEnding, TakenRecord};
+pub use writes::LateWrites;
+pub(crate) use writes::{Guard, OldTable, Positions, Watch};
 
 /// A control row as written, typed columns.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -167,6 +170,9 @@ pub struct Recent {
     /// Digest of its receipt's account of that record, of the last few.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receipt: Option<Digest>,
+    /// It has completed, and still counts as failed (G-7).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub late_writes: Option<LateWrites>,
 }
 
 /// J: a verdict that took effect.
@@ -324,6 +330,7 @@ impl Record {
             created_ms: self.payload.owner.created_ms,
             final_version: version,
             receipt: self.payload.receipt,
+            late_writes: self.extension.late_writes,
         });
         let surplus = recent.len().saturating_sub(RECENT_OPERATIONS_MAX);
         recent.drain(..surplus);

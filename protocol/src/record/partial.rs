@@ -18,6 +18,8 @@ const MARK_BYTES_MAX: usize = 80;
 const STEP_BYTES_MAX: usize = 200;
 /// The twin's identity on one replica, without its Keeper path.
 const TWIN_BYTES_MAX: usize = 400;
+/// One replica's own values of the delay's settings.
+const GUARD_BYTES_MAX: usize = 280;
 
 /// The partitions of an operation, and how far it is.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -44,6 +46,9 @@ pub struct Partial {
     /// The last error code that a server gave.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<u32>,
+    /// None if the platform allows writes to be dropped (T-6).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) guard: Option<super::Guard>,
     /// Of the last write, so that no other pass takes that write for its own (C-6).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) nonce: Option<Digest>,
@@ -65,7 +70,7 @@ pub(crate) enum PartialStep {
     Fencing(String),
     /// The source had this name when the statement was sent.
     Judging(String),
-    /// The twin is dropped, because of this error or else a changed source. No REPLACE follows (T-4).
+    /// The twin is dropped, because of this error, a write to the target, or else a changed source. No REPLACE follows (T-4).
     Withdrawing(Option<u32>),
 }
 
@@ -123,6 +128,11 @@ impl Partial {
         self.twin.as_ref().filter(|twin| !twin.identities.is_empty())
     }
 
+    /// Whether the target may still have the settings that delay its inserts (T-6).
+    pub(crate) fn is_delayed(&self) -> bool {
+        self.guard.as_ref().is_some_and(|guard| guard.delayed)
+    }
+
     /// How many partitions are known to be replaced in every replica group, until the record is COMMITTED.
     pub fn replaced(&self) -> usize {
         let is_done =
@@ -136,7 +146,11 @@ impl Partial {
         let twin = TWIN_BYTES_MAX + payload.desired.zookeeper_path.len();
         let list: usize = self.partitions.iter().map(|id| id.len() + 3).sum();
         let step = STEP_BYTES_MAX + payload.names.target.len();
-        step + marks + self.retain_seconds.map_or(0, |_| list + twin * (payload.inventory.replicas.len() + 2))
+        let guard =
+            self.guard.as_ref().map_or(0, |_| GUARD_BYTES_MAX * (payload.inventory.replicas.len() + 1));
+        step + marks
+            + guard
+            + self.retain_seconds.map_or(0, |_| list + twin * (payload.inventory.replicas.len() + 2))
     }
 }
 
@@ -176,6 +190,7 @@ impl Record {
             placed: false,
             rebuilt: false,
             rows_moved: false,
+            keeping: self.keeping(),
         })
     }
 

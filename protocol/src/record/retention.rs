@@ -5,20 +5,23 @@
 //! generation has. The cleanup of section G does the rest.
 
 use super::repair::is_fresh_name;
-use super::{Ending, Extension, Record, RecordError, Retained};
+use super::{Ending, Extension, Keeping, Record, RecordError, Retained};
 use crate::observation::generation::GenerationIdentity;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, Names, RETIRED_INFIX};
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
-/// What one operation does about retained generations. The default is a publication that drops the old table.
+/// What one operation does about retained generations. An empty one is that of a publication which drops the old table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Retention {
     /// How long the old table is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<u64>,
+    /// Nobody has asked for that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_default: bool,
     /// The candidate is the generation that this operation replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restores: Option<Digest>,
@@ -150,7 +153,7 @@ impl Record {
     /// The generations that the target retains, oldest first: those that this operation inherited, and its own once it has
     /// ended. Its own can be the fifth. The next operation is then the expiry of the first.
     pub fn generations(&self) -> Vec<Retained> {
-        let Retention { seconds, restores, moves } = &self.extension.retention;
+        let Retention { seconds, restores, moves, .. } = &self.extension.retention;
         let mut all = self.extension.retained.clone();
         let name = self.kept_as().map(str::to_owned);
         if let Some(moved) = moves.as_ref().filter(|_| self.phase.is_final()) {
@@ -162,6 +165,10 @@ impl Record {
             let rows_moved = self.extension.rebuild.as_ref().is_some_and(|it| it.rows_moved)
                 || (restores.is_some() && all.iter().any(|kept| kept.rows_moved));
             all.retain(|kept| Some(kept.operation) != *restores);
+            let has_succeeded = self.extension.late_writes.is_none() && !self.is_move() && !self.is_guest();
+            for kept in all.iter_mut().filter(|kept| has_succeeded && kept.keeping.by_default) {
+                kept.until_ms = kept.until_ms.min(self.payload.updated_ms);
+            }
             let retired_ms = self.last_dispatch().map_or(0, |last| last.at_ms);
             all.extend(name.zip(*seconds).map(|(name, seconds)| {
                 Retained {
@@ -175,6 +182,7 @@ impl Record {
                     placed: !self.extension.others.is_empty(),
                     rebuilt: self.extension.rebuild.is_some(),
                     rows_moved,
+                    keeping: self.keeping(),
                 }
             }));
         } else if let Some(repair) = self.extension.repair.as_deref().filter(|repair| repair.is_reverted()) {
@@ -188,10 +196,21 @@ impl Record {
         all
     }
 
+    /// Of the generation that this operation leaves.
+    pub(super) fn keeping(&self) -> Keeping {
+        let Extension { retention, late_writes, watch, partial, .. } = &self.extension;
+        Keeping {
+            by_default: retention.by_default && late_writes.is_none(),
+            has_late_writes: late_writes.is_some(),
+            positions: watch.as_ref().map(|watch| watch.old.clone()),
+            replaced_by: partial.as_ref().and_then(|partial| partial.guard.as_ref()?.published),
+        }
+    }
+
     /// The extension must fit the record, and must never give a DROP or a RENAME another table's name (C-9).
     pub(super) fn check_retention(&self) -> Result<(), RecordError> {
         let names = &self.payload.names;
-        let Retention { seconds, restores, moves } = &self.extension.retention;
+        let Retention { seconds, restores, moves, .. } = &self.extension.retention;
         let destination = self.extension.retention.destination();
         let fits = |dispatch: &super::Dispatch| match (dispatch.action, &dispatch.to, &destination) {
             (Action::Drop, _, destination) => *destination == Destination::Dropped,

@@ -1,6 +1,6 @@
 //! C-9: how large a record may be, and how large it can become. Admission refuses a record that could outgrow its limit.
 
-use super::{Dispatch, Ending, ErrorNote, Fence, Payload, Recent, Record, VerdictNote, v2};
+use super::{Dispatch, Ending, ErrorNote, Fence, LateWrites, Payload, Recent, Record, VerdictNote, v2};
 use crate::observation::queue::{Binding, Receipt};
 use crate::sql::quoting::literal;
 use crate::types::canonical::Digest;
@@ -57,6 +57,7 @@ fn with_full_lists(payload: &Payload, operation: Digest) -> Payload {
         created_ms: u64::MAX,
         final_version: u64::MAX,
         receipt: None,
+        late_writes: Some(LateWrites::Erased),
     };
     full.recent = vec![widest_recent; RECENT_OPERATIONS_MAX];
     let with_receipt = full.recent.iter_mut().rev().take(RECENT_RECEIPTS_MAX);

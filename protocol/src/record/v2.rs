@@ -90,6 +90,12 @@ pub(super) struct Stored {
     rebuild: Option<Box<super::rebuild::Rebuilt>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     loads: Vec<super::Load>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    watch: Option<Box<super::Watch>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    live: Option<super::Positions>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    late_writes: Option<super::LateWrites>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -142,6 +148,8 @@ struct Retained {
     rebuilt: bool,
     #[serde(default, rename = "rebalanced", skip_serializing_if = "std::ops::Not::not")]
     rows_moved: bool,
+    #[serde(default, skip_serializing_if = "super::Keeping::is_default")]
+    keeping: super::Keeping,
 }
 
 impl Stored {
@@ -163,6 +171,7 @@ impl Stored {
             placed: kept.placed,
             rebuilt: kept.rebuilt,
             rows_moved: kept.rows_moved,
+            keeping: kept.keeping.clone(),
             until_ms: kept.until_ms,
             identities: kept.identities.iter().map(|identity| identity.as_ref().map(&mut index)).collect(),
         });
@@ -204,6 +213,9 @@ impl Stored {
             absent: extension.absent,
             rebuild: extension.rebuild,
             loads: extension.loads,
+            watch: extension.watch,
+            live: extension.live,
+            late_writes: extension.late_writes,
             unknown: UnknownFields::new(),
         }
     }
@@ -238,6 +250,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             placed: kept.placed,
             rebuilt: kept.rebuilt,
             rows_moved: kept.rows_moved,
+            keeping: kept.keeping,
             until_ms: kept.until_ms,
             identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
         });
@@ -258,6 +271,9 @@ impl TryFrom<Stored> for (Payload, Extension) {
             absent: stored.absent,
             rebuild: stored.rebuild,
             loads: stored.loads,
+            watch: stored.watch,
+            live: stored.live,
+            late_writes: stored.late_writes,
         };
         let payload = Payload {
             schema: stored.schema,
@@ -319,6 +335,12 @@ impl Stored {
                 placed: !self.others.is_empty(),
                 rebuilt: self.rebuild.is_some(),
                 rows_moved: self.rebuild.is_some() || self.retained.iter().any(|it| it.rows_moved),
+                keeping: super::Keeping {
+                    by_default: true,
+                    has_late_writes: true,
+                    positions: self.watch.as_ref().map(|watch| watch.new.clone()),
+                    replaced_by: Some(self.plan_digest),
+                },
                 identities: vec![self.generations.len().checked_sub(1); self.desired.len()],
             });
         }

@@ -1,5 +1,6 @@
 //! Statements that go to one server, without `ON CLUSTER`. In an `Atomic` database they leave no queue entry.
 
+use super::marks::Mark;
 use super::parse::TableName;
 use crate::types::identity::TableUuid;
 
@@ -45,4 +46,6 @@ pub enum Local {
     },
     /// `DROP TABLE IF EXISTS twin`, whatever its size. The target still has all its parts.
     DropTwin(TableName),
+    /// T-6: `ALTER TABLE table MODIFY SETTING … RESET SETTING …`, with each value as SQL. A setting without one is reset.
+    Settings(TableName, Vec<(Mark, Option<String>)>),
 }

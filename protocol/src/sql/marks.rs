@@ -1,4 +1,4 @@
-//! The table settings that a rebuild sets for a while (Y-2, Y-4).
+//! The table settings that the operator sets for a while: in a rebuild (Y-2, Y-4), and around a REPLACE PARTITION (T-6).
 //!
 //! Their values are written as strings, which ClickHouse accepts and prints unchanged. That tells them from a user's own.
 
@@ -6,9 +6,10 @@ use super::parse::{Token, render, tokenize};
 use super::walk::split_list;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use strum::VariantArray;
 
-/// A setting of a rebuild.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// A setting with its value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "camelCase")]
 pub enum Mark {
     /// New inserts fail with error 252.
@@ -19,10 +20,27 @@ pub enum Mark {
     Hold,
     /// An INSERT writes compact parts, which need little memory however many columns the table has.
     Compact,
+    /// One part is enough to delay an insert.
+    DelayAlways,
+    /// That also holds if the parts are large.
+    DelayAnySize,
+    /// No insert is refused instead, as it would be on a table with many large parts.
+    NeverRefuse,
+    /// An insert sleeps for at least 2 seconds.
+    ShortDelay,
+    /// It sleeps no longer.
+    ShortDelayLimit,
+    /// The same with 12 seconds, which outlasts the cycle of a Kafka table.
+    LongDelay,
+    LongDelayLimit,
 }
 
 impl Mark {
-    pub(crate) const ALL: [Self; 4] = [Self::Pause, Self::Numbering, Self::Hold, Self::Compact];
+    pub(crate) const OF_A_REBUILD: [Self; 4] = [Self::Pause, Self::Numbering, Self::Hold, Self::Compact];
+    pub(crate) const OF_A_SHORT_DELAY: [Self; 5] =
+        [Self::DelayAlways, Self::DelayAnySize, Self::NeverRefuse, Self::ShortDelay, Self::ShortDelayLimit];
+    pub(crate) const OF_A_LONG_DELAY: [Self; 5] =
+        [Self::DelayAlways, Self::DelayAnySize, Self::NeverRefuse, Self::LongDelay, Self::LongDelayLimit];
     /// An old table has one of these until it has passed its audit. The second stays where the first could not be set (Y-8).
     pub const OF_AN_UNAUDITED_TABLE: [Self; 2] = [Self::Numbering, Self::Pause];
 
@@ -33,6 +51,11 @@ impl Mark {
             Self::Numbering => "enable_block_number_column",
             Self::Hold => "max_bytes_to_merge_at_max_space_in_pool",
             Self::Compact => "min_bytes_for_wide_part",
+            Self::DelayAlways => "parts_to_delay_insert",
+            Self::DelayAnySize => "max_avg_part_size_for_too_many_parts",
+            Self::NeverRefuse => "parts_to_throw_insert",
+            Self::ShortDelay | Self::LongDelay => "min_delay_to_insert_ms",
+            Self::ShortDelayLimit | Self::LongDelayLimit => "max_delay_to_insert",
         }
     }
 
@@ -43,6 +66,14 @@ impl Mark {
             Self::Numbering => "'1'",
             // Users write round numbers as strings too, so this is one less than 512 MiB.
             Self::Compact => "'536870911'",
+            // Nobody writes a leading zero.
+            Self::DelayAlways => "'01'",
+            Self::DelayAnySize => "'00'",
+            Self::NeverRefuse => "'02147483647'",
+            Self::ShortDelay => "'02000'",
+            Self::ShortDelayLimit => "'02'",
+            Self::LongDelay => "'012000'",
+            Self::LongDelayLimit => "'012'",
         }
     }
 
@@ -61,9 +92,14 @@ impl Mark {
         settings(engine_full).remove(self.setting())
     }
 
+    /// The same, unless that value is a mark.
+    pub(crate) fn own_value_in(self, engine_full: &str) -> Option<String> {
+        self.value_in(&Self::strip(engine_full))
+    }
+
     /// A definition without the marks. `index_granularity` is always there, so a mark is never the only setting.
     pub(crate) fn strip(definition: &str) -> String {
-        Self::ALL.iter().fold(definition.to_owned(), |rest, mark| {
+        Self::VARIANTS.iter().fold(definition.to_owned(), |rest, mark| {
             rest.replace(&format!(", {}", mark.text()), "").replace(&format!("{}, ", mark.text()), "")
         })
     }

@@ -56,7 +56,7 @@ pub fn statements(names: &Names, terms: &Terms, situation: Situation<'_>) -> Vec
     for (action, statement) in exchange::statements::plan(names, situation.target_exists) {
         match action {
             Action::Publish if is_partial => {
-                let twin = retains || situation.in_set;
+                let twin = retains || situation.in_set || terms.watches_writes();
                 let at_once = situation.replicated_database && situation.sharded;
                 let local = partitions::plan(names, &terms.partitions.list, twin, at_once);
                 all.extend(local.into_iter().map(|(step, statement)| (step, Planned::Local(statement))));

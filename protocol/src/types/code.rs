@@ -65,6 +65,8 @@ pub enum ErrorCode {
     ApprovalRequired,
     PlacementBlocked,
     ReferenceViolated,
+    /// The new rows are live, but somebody wrote to the old ones meanwhile (G-7, T-6).
+    LateWrites,
 }
 
 impl ErrorCode {
@@ -97,6 +99,6 @@ mod tests {
             let squeezed = code.as_str().replace('_', "").to_lowercase();
             assert_eq!(squeezed, code.reason().to_lowercase());
         }
-        assert_eq!(ErrorCode::ALL.len(), 40);
+        assert_eq!(ErrorCode::ALL.len(), 41);
     }
 }

@@ -39,6 +39,8 @@ pub const RECORD_V2_BYTES_MAX: usize = 224 * 1024;
 pub(crate) const REBUILD_RECORD_BYTES_MAX: usize = 900_000;
 /// replaced generations that a target can retain.
 pub const RETAINED_MAX: usize = 4;
+/// how long an old table is kept if nobody says otherwise.
+pub(crate) const RETAIN_SECONDS_DEFAULT: u64 = 86_400;
 /// how long a retained table keeps the candidate name of a rollback that is not known to be running.
 pub(crate) const STAGED_GRACE_MS: u64 = 15_000;
 /// C: operations remembered by a record.

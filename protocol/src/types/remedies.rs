@@ -91,7 +91,7 @@ pub(crate) const VIEW_KEPT: &str = "No action is needed: the view reads the new 
 
 pub(crate) const DDL_PROFILE: &str = "Set allow_ddl = 1, allow_distributed_ddl = 1 and readonly = 0 in the settings profile of the operator's user, on every replica.";
 
-pub const DROP_LIMIT: &str = "Raise `max_table_size_to_drop` on that replica, in the server configuration or in the profile of the operator's user.";
+pub const DROP_LIMIT: &str = "Raise `max_table_size_to_drop` on that replica, in the server configuration or in the profile of the operator's user. Or set retain, and drop the old table yourself.";
 
 pub const VERSIONS: &str = "Finish the ClickHouse upgrade. Different versions can print the same table definition differently (J-5).";
 

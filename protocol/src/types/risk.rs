@@ -1,6 +1,6 @@
 //! The risks that an author can list in `spec.accept`.
 
-/// A possible harm that blocks a rebuild, unless the author lists it in `spec.accept`.
+/// A possible harm that blocks a rebuild or a publication, unless the author lists it in `spec.accept`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
 pub enum Risk {
     /// An insert is refused during the pause, but its client gets no error, so the rows are lost.
@@ -28,6 +28,6 @@ pub enum Risk {
     /// A backfill gives the target's rows other values: those that a JOIN, a dictionary or the clock gives today, or those of another
     /// order of the inserts.
     RecomputedValues,
-    /// The materialized views that read the target do not see a backfill's rows, so their tables no longer agree with it.
+    /// The materialized views that read the target do not see the published rows, so their tables no longer agree with it.
     StaleViews,
 }

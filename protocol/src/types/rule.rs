@@ -45,6 +45,8 @@ pub enum Rule {
     B9,
     #[strum(serialize = "B-11")]
     B11,
+    #[strum(serialize = "B-12")]
+    B12,
     #[strum(serialize = "C-1")]
     C1,
     #[strum(serialize = "C-2")]
@@ -83,6 +85,8 @@ pub enum Rule {
     G3,
     #[strum(serialize = "G-4")]
     G4,
+    #[strum(serialize = "G-7")]
+    G7,
     #[strum(serialize = "H-1")]
     H1,
     #[strum(serialize = "H-2")]
@@ -113,6 +117,8 @@ pub enum Rule {
     N8,
     #[strum(serialize = "N-9")]
     N9,
+    #[strum(serialize = "N-10")]
+    N10,
     #[strum(serialize = "O-1")]
     O1,
     #[strum(serialize = "O-2")]
@@ -155,6 +161,8 @@ pub enum Rule {
     R6,
     #[strum(serialize = "R-8")]
     R8,
+    #[strum(serialize = "R-9")]
+    R9,
     #[strum(serialize = "S-1")]
     S1,
     #[strum(serialize = "S-2")]
@@ -173,6 +181,8 @@ pub enum Rule {
     T4,
     #[strum(serialize = "T-5")]
     T5,
+    #[strum(serialize = "T-6")]
+    T6,
     #[strum(serialize = "U-1")]
     U1,
     #[strum(serialize = "U-2")]

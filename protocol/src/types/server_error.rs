@@ -148,6 +148,7 @@ codes! {
         TOO_MANY_ROWS = 158,
         TOO_SLOW = 160,
         READONLY = 164,
+        BAD_GET = 170,
         UNKNOWN_USER = 192,
         WRONG_PASSWORD = 193,
         REQUIRED_PASSWORD = 194,

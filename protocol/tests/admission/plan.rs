@@ -87,6 +87,7 @@ fn records() -> Vec<AuthorityRead> {
             created_ms: 5_000,
             final_version: 3,
             receipt: None,
+            late_writes: None,
         });
         records.push(stored(Some(&over)));
     }

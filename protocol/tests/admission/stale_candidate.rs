@@ -28,8 +28,12 @@ impl<F: Fn() -> Creations + Sync> FakeCatalog for Dated<F> {
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         self.0.preflight(ask).await
     }
-    async fn creations(&self, _: &str, _: &[&str]) -> Creations {
-        self.1()
+    async fn creations(&self, _: &str, names: &[&str]) -> Creations {
+        let named = names.iter().filter_map(|name| self.0.world.at(name)[0]);
+        let named = Vec::from_iter(named.map(|table| build::generation(table).uuid.to_string()));
+        let mut answer = self.1();
+        answer.writes.retain(|write| named.contains(&write.uuid));
+        answer
     }
 }
 

@@ -10,7 +10,7 @@ use crate::support::world::World;
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::age::Creations;
-use publication_protocol::admission::writes::LastWrite;
+use publication_protocol::admission::writes::{LastWrite, Numbering};
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::reconcile::reconcile;
@@ -31,6 +31,9 @@ fn write(table: u64, transaction: Option<i64>, block: i64, seconds: i64) -> Last
         commit: None,
         block,
         seconds,
+        part_block: block,
+        has_rows: true,
+        numbering: transaction.map_or(Numbering::Plain, |_| Numbering::Transactions { since: 0 }),
     }
 }
 
@@ -123,11 +126,10 @@ fn the_load_of_an_overlapping_refresh_is_no_write() {
         assert_eq!(world.at(TARGET), [Some(live); 2]);
     }
 }
-
 // proves: X-6
 #[test]
-fn only_a_rollback_past_a_rebuild_is_refused() {
-    for (is_rebuild, live) in [(false, OLD), (true, NEW)] {
+fn a_rollback_past_a_rebuild_is_refused_although_the_last_table_has_no_write() {
+    for (is_rebuild, live) in [(false, OLD), (true, ALIEN)] {
         let (world, mut terms) = (world(), refusing());
         terms.retention = Retention::asked(Some(86_400), None);
         publish(&world, CANDIDATE, &terms, Vec::new);
@@ -138,8 +140,10 @@ fn only_a_rollback_past_a_rebuild_is_refused() {
             row.payload = row.payload.replace(r#""loads""#, &rebuild);
             row.payload_sha256 = Digest::of_bytes(row.payload.as_bytes()).to_string();
         }
+        put(&world, "t__pub_other", ALIEN);
+        publish(&world, "t__pub_other", &terms, Vec::new);
         terms.retention = Retention::asked(None, Some(intent(CANDIDATE).operation));
-        publish(&world, "t__pub_back", &terms, || vec![write(NEW, Some(30), 1, 30)]);
+        publish(&world, "t__pub_back", &terms, Vec::new);
         assert_eq!(world.at(TARGET), [Some(live); 2]);
     }
 }

@@ -31,6 +31,7 @@ fn query(head: &str) -> RunningQuery {
         database: "db".into(),
         head,
         function: String::new(),
+        progress: Default::default(),
     }
 }
 
@@ -122,7 +123,7 @@ fn a_writer_to_the_target_is_one_warning_whichever_check_sees_it() {
         }
         let input = stepper.perform(call);
         let warning = one(stepper.finish(input).warnings);
-        says(&warning, &["target: written by query load-1 of user etl", SECOND, "dropped"]);
+        says(&warning, &["target: written by query load-1 of user etl", SECOND, "are not in the new one"]);
         assert_eq!(world.at(TARGET), [Some(NEW); 2]);
     }
 }

@@ -3,6 +3,7 @@
 mod faults;
 mod servers;
 mod sets;
+mod writers;
 
 use crate::support::build::{self, ALIEN, NEW, OLD, TARGET};
 use crate::support::ports::Worker;

@@ -313,7 +313,7 @@ impl Servers {
     }
 }
 
-fn position(server: &ServerUuid) -> usize {
+pub fn position(server: &ServerUuid) -> usize {
     (0..4).find(|at| build::server(*at as u32 + 1) == *server).expect("a member")
 }
 

@@ -3,16 +3,20 @@
 #![allow(clippy::panic)]
 
 use crate::support::build::{CANDIDATE, TARGET, intent};
-use crate::support::facts::{SECOND, is_of_candidate, judged, one, says, table, unobstructed};
+use crate::support::facts::{
+    SECOND, granted, is_of_candidate, judged, judged_under, one, says, table, unobstructed,
+};
 use crate::support::stepper::Stepper;
 use crate::support::world::World;
+use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::{
-    ConfiguredDictionary, Definition, DependentKind, Grant, Policy, PreflightAnswer, ReplicaFacts,
+    Accepted, ConfiguredDictionary, Definition, DependentKind, Grant, Policy, PreflightAnswer, ReplicaFacts,
 };
 use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::{End, PortAnswer, PortCall};
+use publication_protocol::record::Retention;
 use publication_protocol::types::code::ErrorCode;
-use publication_protocol::types::finding::Severity;
+use publication_protocol::types::finding::{Finding, Severity};
 use std::collections::BTreeSet;
 
 type Change<'a> = &'a dyn Fn(&mut PreflightAnswer);
@@ -260,7 +264,63 @@ fn configured_dictionaries_policies_and_column_grants_are_listed() {
     assert_eq!(both, vec![]);
 }
 
-// proves: B-9
+/// Of a publication with no option set.
+fn by_default(target: bool, kinds: &[DependentKind], change: Change<'_>) -> Vec<Finding> {
+    let (mut answer, mut terms) = (unobstructed(2, target), Terms::default());
+    change(&mut answer);
+    terms.retention = Retention::asked(None, None);
+    judged_under(
+        target,
+        &Accepted { dependents: kinds.iter().copied().collect(), ..Accepted::default() },
+        &terms,
+        &answer,
+    )
+}
+
+// proves: N-10
+#[test]
+fn a_view_that_would_go_stale_needs_the_word_of_the_author() {
+    for (refresh, blocks) in [("", true), ("REFRESH EVERY 1 DAY ", false)] {
+        let text = format!(
+            "CREATE MATERIALIZED VIEW db.mv {refresh}TO db.sums (`id` UInt64) AS SELECT id FROM db.t"
+        );
+        let change = |answer: &mut PreflightAnswer| {
+            answer.replicas[1].definitions.push(define("MaterializedView", "mv", &text))
+        };
+        let found = by_default(true, &[DependentKind::MaterializedView], &change);
+        assert_eq!(
+            found.iter().any(|it| it.severity == Severity::Block && it.rule == "N-10"),
+            blocks,
+            "{found:?}"
+        );
+    }
+}
+
+// proves: B-12
+#[test]
+fn a_revoke_must_cover_the_retired_name() {
+    let revoke = |table: &str, wildcard| Grant {
+        grantee: "tenant".into(),
+        database: Some("db".into()),
+        table: Some(table.into()),
+        revoked: true,
+        own: false,
+        wildcard,
+        ..granted("SELECT")
+    };
+    let rules = |grants: &[Grant]| {
+        Vec::from_iter(
+            by_default(true, &[], &|a| a.replicas[1].grants.extend_from_slice(grants))
+                .iter()
+                .map(|it| it.rule),
+        )
+    };
+    assert_eq!(rules(&[revoke(TARGET, false)]), ["B-12"]);
+    assert_eq!(rules(&[revoke(TARGET, false), revoke("t__", true)]), [""; 0]);
+    assert_eq!(judged(true, &[], |a| a.replicas[1].grants.push(revoke(TARGET, false))), []);
+}
+
+// proves: B-9, B-12
 #[test]
 fn a_policy_must_guard_the_rows_under_every_name_that_they_get() {
     let findings = |target: bool, policies: &[(&str, &str)]| {
@@ -269,7 +329,7 @@ fn a_policy_must_guard_the_rows_under_every_name_that_they_get() {
             table: (*name).into(),
             effect: (*effect).into(),
         };
-        let found = judged(target, &[], |a| a.replicas[1].policies.extend(policies.iter().map(policy)));
+        let found = by_default(target, &[], &|a| a.replicas[1].policies.extend(policies.iter().map(policy)));
         found.into_iter().map(|f| (f.severity, f.message)).collect::<Vec<_>>()
     };
     // Another one under the same name guards other rows.
@@ -279,7 +339,15 @@ fn a_policy_must_guard_the_rows_under_every_name_that_they_get() {
     let alike = [(TARGET, "1"), (CANDIDATE, "1")];
     let told =
         "dependents: row policy tenant does not protect the old rows of t under their retired name on ";
-    assert_eq!(findings(true, &alike), [(Severity::Warn, format!("{told}{SECOND}"))]);
+    assert_eq!(
+        findings(true, &alike),
+        [(
+            Severity::Block,
+            format!(
+                "{told}{SECOND}; change that, or add RowPolicy to accept.dependents of the PublicationCluster"
+            )
+        )]
+    );
     assert_eq!(findings(false, &alike), []);
     // One on the whole database guards all.
     for more in [&alike[..], &alike[..1], &[]] {

@@ -18,8 +18,8 @@ use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
 use publication_protocol::driver::ports::{ControlTable, Environment};
 use publication_protocol::driver::rebuild::View;
 use publication_protocol::driver::rebuild::port::{
-    Background, Change, Description, Dictionary, Effort, Logged, Order, Process, Queries, QueryLog, Rows,
-    Statement, Statements, Tables, Workloads, Writes,
+    Change, Description, Dictionary, Effort, Logged, Merges, Order, Process, Queries, QueryLog, Rows,
+    Statement, Statements, Tables, Workloads,
 };
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::mutation::Mutation;
@@ -410,11 +410,11 @@ impl Tables for Ports {
         panic!("{views:?} are not refreshable")
     }
 
-    async fn background_writes(&self, of: &Background) -> Result<Writes, Finding> {
-        let mut all = Writes::new();
+    async fn merges(&self, tables: &[TableName]) -> Result<Merges, Finding> {
+        let mut all = Merges::new();
         self.with(|world, servers| {
             for at in 0..self.task.servers() {
-                for number in of.merging.iter().flat_map(|name| number_of(world, at, name)) {
+                for number in tables.iter().flat_map(|name| number_of(world, at, name)) {
                     all.extend(
                         servers
                             .tables

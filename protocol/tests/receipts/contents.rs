@@ -252,6 +252,7 @@ fn a_receipt_of_an_earlier_operation_is_compared_with_the_slots_history() {
         created_ms: 1,
         final_version: version,
         receipt: Some(document.account_digest),
+        late_writes: None,
     };
     let served = ReplicasAnswer {
         replicas: [1, 2].map(|at| crate::support::build::answer(2, at, &[(TARGET, Some(2))])).to_vec(),

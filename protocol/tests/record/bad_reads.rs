@@ -124,6 +124,7 @@ fn a_listed_operation_reports_its_ending_wherever_the_slot_is_now() {
         created_ms: 1,
         final_version: 4,
         receipt: None,
+        late_writes: None,
     };
     for (ending, end) in [(Ending::Completed, End::Succeeded), (Ending::Abandoned, End::Failed)] {
         let mut later = record_in(Phase::Dispatching, 2);

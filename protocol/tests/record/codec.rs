@@ -174,7 +174,7 @@ fn full(replicas: u32) -> Record {
 #[test]
 fn the_worst_case_of_64_members_fits_and_bounds_a_full_record() {
     // A change of these changes which clusters are admitted.
-    for (replicas, bytes) in [(2, 51_562), (64, 67_916)] {
+    for (replicas, bytes) in [(2, 53_490), (64, 69_844)] {
         let worst = prepared(replicas, true).worst_case_bytes();
         assert!(worst <= RECORD_V2_BYTES_MAX, "{replicas} members: {worst} bytes");
         assert_eq!(worst, bytes, "{replicas} members");

@@ -215,6 +215,7 @@ fn releasing_again_and_again_does_not_push_spent_names_out_of_the_list() {
         created_ms: 1,
         final_version: 0,
         receipt: None,
+        late_writes: None,
     };
     record.payload.recent = vec![spent.clone()];
     for version in 1..=2 * RECENT_OPERATIONS_MAX as u64 {

@@ -3,6 +3,7 @@
 pub mod absent;
 mod prune;
 mod rollback;
+mod writers;
 
 use crate::support::build::{self, ALIEN, CANDIDATE, NEW, OLD, TARGET};
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};

@@ -3,8 +3,8 @@
 use super::build::{CANDIDATE, OLD, TARGET, admissible, generation, names, server};
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::{
-    Accepted, DependentKind, Grant, Limits, PreflightAnswer, PreflightAsk, ReplicaFacts, ReplicaSet,
-    TableUse, judge,
+    Accepted, DependentKind, Grant, Limits, PreflightAnswer, PreflightAsk, ReplicaFacts, ReplicaSet, Subject,
+    TableUse,
 };
 use publication_protocol::admission::{Admitted, admit};
 use publication_protocol::observation::generation::TableFact;
@@ -102,7 +102,18 @@ pub fn judged(
 pub fn judged_with(target: bool, accepted: &Accepted, change: impl Fn(&mut PreflightAnswer)) -> Vec<Finding> {
     let mut answer = unobstructed(2, target);
     change(&mut answer);
-    judge(&names(), accepted, &bound(target), &answer)
+    let mut terms = Terms::default();
+    terms.accepts_stale_views = true;
+    judged_under(target, accepted, &terms, &answer)
+}
+
+pub fn judged_under(
+    target: bool,
+    accepted: &Accepted,
+    terms: &Terms,
+    answer: &PreflightAnswer,
+) -> Vec<Finding> {
+    Subject::of(&bound(target)).under(RowExpectation::Exact(10), terms).judge(&names(), accepted, answer)
 }
 
 pub fn one(findings: Vec<Finding>) -> Finding {

@@ -126,8 +126,8 @@ pub struct PublicationClusterSpec {
     pub target_writes: Option<TargetWrites>,
 }
 
-/// What happens if a table or partition was written to after its candidate was created, or after the rebuild that a rollback undoes.
-/// `Allow` (the default): those writes are dropped. `Refuse`: the publication fails with `SUPERSEDED`, unless it has `discardWrites`.
+/// What happens to writes that a publication or a rollback would drop. `Refuse` (the default): an earlier write fails it with `SUPERSEDED`,
+/// unless it has `discardWrites`, and one during the swap is kept and reported as `LATE_WRITES`. `Allow`: the operator does not look for writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum TargetWrites {
     /// The writes go with the old table.
@@ -136,8 +136,8 @@ pub enum TargetWrites {
     Refuse,
 }
 
-/// What happens to a whole-table candidate that was created before the live table. `Allow` (the default): it is published.
-/// `Refuse`: its publication fails with `SUPERSEDED`. A rollback is always allowed.
+/// What happens to a whole-table candidate that was created before the live table. `Refuse` (the default): its publication
+/// fails with `SUPERSEDED`. `Allow`: it is published. A rollback is always allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum StaleCandidates {
     /// The age of the tables does not matter.

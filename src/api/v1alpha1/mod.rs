@@ -49,7 +49,9 @@ pub(crate) use prune::{
     PRUNE_REASON_BYTES_MAX, PRUNE_TABLES_MAX, PinnedTable, PruneState, PrunedTable, PublicationPrune,
     PublicationPruneSpec, PublicationPruneStatus,
 };
-pub use publication::{ClusterPublication, ClusterPublicationSpec, ClusterRef, RowExpectation};
+pub use publication::{
+    ClusterPublication, ClusterPublicationSpec, ClusterRef, PublicationRisk, RowExpectation,
+};
 pub use publication_status::{
     AcceptedRetryStatus, ClusterPublicationStatus, GenerationStatus, Outcome, ReplicaStatementStatus,
     ReplicaStatus, StatementStatus, WaitedForStatus,

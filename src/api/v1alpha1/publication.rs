@@ -106,15 +106,19 @@ pub struct ClusterPublicationSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]
     pub empty_partitions: Vec<PartitionId>,
-    /// Keeps the old table for a rollback. Defaults to `retain` of the PublicationCluster's access entry, or else the old table is dropped at once.
+    /// Keeps the old table for a rollback. Defaults to `retain` of the PublicationCluster's access entry. Without either, it is kept for a day, or until a later publication of the target has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retain: Option<Retain>,
     /// Makes this a rollback, which publishes a retained table. `candidate` must then be a name that no table has. The table that it replaces is retained, for a day unless `retain` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<Restore>,
-    /// Publishes although that drops what was written to the target, which `targetWrites: Refuse` of the PublicationCluster otherwise prevents.
+    /// Publishes although that drops what was written to the target before the operator's last check. It waives no later write.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub discard_writes: bool,
+    /// Risks that would otherwise block the publication.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 8))]
+    pub accept: Vec<PublicationRisk>,
     /// Before publishing, proves that every row of the candidate is on the shard that this table's sharding key selects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub distribute_by: Option<DistributeBy>,
@@ -138,6 +142,23 @@ pub struct ClusterPublicationSpec {
     /// Set by the operator, on the publication that ends a TableRebuild. The publication waits until that rebuild's Keeper record lets it go, and `rows` does not apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) rebuild: Option<RebuildRef>,
+}
+
+/// `StaleViews`: the materialized views that read the target are not run for the published rows, so their tables no longer agree with it.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::VariantNames,
+    strum::EnumString,
+)]
+pub enum PublicationRisk {
+    StaleViews,
 }
 
 /// A PublicationCluster.

@@ -44,8 +44,11 @@ pub struct RetainedStatus {
     /// UUID of the table on the first replica that has it.
     #[schemars(length(max = 64))]
     pub uuid: String,
-    /// When the operator drops the table, unless four newer ones push it out earlier.
+    /// When the operator drops the table at the latest, unless it has late writes.
     pub until: Time,
+    /// Somebody wrote to the table while it was replaced, so only a person drops it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_late_writes: bool,
     /// Set if the table holds only some partitions of the target: how many.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_count: Option<i64>,

@@ -5,7 +5,7 @@
 
 use super::{
     ApprovalPolicy, Check, ClusterPublicationStatus, ClusterRef, DistributeBy, ErrorStatus, Outcome,
-    PartitionId, Reference, Restore, Retain, RowExpectation, WaitedForStatus, rules,
+    PartitionId, PublicationRisk, Reference, Restore, Retain, RowExpectation, WaitedForStatus, rules,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
@@ -46,7 +46,7 @@ pub struct PublicationSetSpec {
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalPolicy>,
-    /// Keeps the old tables for a rollback. Defaults to `retain` of each table's access entry, or else the old table is dropped.
+    /// Keeps the old tables for a rollback. Defaults to `retain` of each table's access entry, or else to that of a ClusterPublication.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retain: Option<Retain>,
     /// Id of the run that requests the set. Sets in one namespace with the same id and the same tables in the same order are one
@@ -77,6 +77,8 @@ pub struct SetTable {
     pub restore: Option<Restore>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub discard_writes: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accept: Vec<PublicationRisk>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub distribute_by: Option<DistributeBy>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

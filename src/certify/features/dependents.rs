@@ -1,10 +1,12 @@
 //! Views and dictionaries, which must follow the target's name to the new table.
 
+use crate::api::PublicationRisk;
 use crate::certify::rules::rows::{Load, NEW, OLD, Row};
 use crate::certify::rules::verdict::{Step, Verdict, code};
 use crate::certify::trial::{Trial, USUAL};
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::server_error::{AUTHENTICATION_FAILED, REQUIRED_PASSWORD};
+use serde_json::json;
 
 async fn publish_new_rows(trial: &Trial<'_>) -> Step {
     trial.publish(trial.candidate(&trial.target, &NEW).await?, &trial.placed(&NEW)).await.map(drop)
@@ -29,7 +31,9 @@ pub(super) async fn materialized_view(trial: &Trial<'_>) -> Step {
         servers.table(&trial.target)
     );
     servers.create("MATERIALIZED VIEW", &trial.feature.name("reader"), &definition).await?;
-    publish_new_rows(trial).await?;
+    let mut spec = trial.candidate(&trial.target, &NEW).await?;
+    spec["accept"] = json!([PublicationRisk::StaleViews]);
+    trial.publish(spec, &trial.placed(&NEW)).await?;
     let later = trial.placed(&Load { ids: 1000..1300, version: 3 });
     trial.insert(&trial.target, &later).await?;
     trial.gets(&copy, &later).await

@@ -2,6 +2,7 @@
 
 mod dependents;
 mod publications;
+mod races;
 mod rebuilds;
 mod refusals;
 
@@ -22,6 +23,8 @@ pub(super) async fn try_one(trial: &Trial<'_>) -> Step {
         Feature::RowCount => refusals::row_count(trial).await,
         Feature::Check => refusals::check(trial).await,
         Feature::LaterWrite => refusals::later_write(trial).await,
+        Feature::RacingWrite => races::table(trial).await,
+        Feature::RacingPartitionWrite => races::partition(trial).await,
         Feature::Rebuild => rebuilds::rebuild(trial).await,
         Feature::Backfill => rebuilds::backfill(trial).await,
         Feature::Rebalance => rebuilds::rebalance(trial).await,

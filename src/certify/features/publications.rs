@@ -6,7 +6,7 @@ use crate::certify::rules::verdict::Step;
 use crate::certify::trial::{Trial, USUAL, both, fresh_name};
 use crate::loader::Design;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// The target does not exist, so the operator renames the candidate.
 pub(super) async fn first(trial: &Trial<'_>) -> Step {
@@ -35,14 +35,22 @@ pub(super) async fn rollback(trial: &Trial<'_>) -> Step {
 }
 
 /// Of three partitions, the second is replaced. On 24.8 a sharded Replicated database takes only one at a time.
-pub(super) async fn partitions(trial: &Trial<'_>) -> Step {
+const NEW_PARTITION: Load = Load { ids: 110..190, ..NEW };
+
+/// Creates the target, and a candidate for its partition with the ids from 100 to 199.
+pub(super) async fn new_partition(trial: &Trial<'_>) -> Step<Value> {
     trial.live(&trial.target, Design { partition_by: Some("intDiv(id, 100)"), ..USUAL }).await?;
-    let load = Load { ids: 110..190, ..NEW };
+
     let mut spec =
-        trial.load(&trial.read(&trial.target).await?, &trial.target, PARTITION_INFIX, &load).await?;
+        trial.load(&trial.read(&trial.target).await?, &trial.target, PARTITION_INFIX, &NEW_PARTITION).await?;
     spec["partitions"] = json!(["1"]);
+    Ok(spec)
+}
+
+pub(super) async fn partitions(trial: &Trial<'_>) -> Step {
+    let spec = new_partition(trial).await?;
     let kept = OLD.rows().into_iter().filter(|(id, _)| id / 100 != 1);
-    trial.publish(spec, &Placed::by_key(&trial.servers.all, kept.chain(load.rows()))).await.map(drop)
+    trial.publish(spec, &Placed::by_key(&trial.servers.all, kept.chain(NEW_PARTITION.rows()))).await.map(drop)
 }
 
 pub(super) async fn set(trial: &Trial<'_>) -> Step {

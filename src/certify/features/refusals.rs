@@ -41,8 +41,8 @@ pub(super) async fn check(trial: &Trial<'_>) -> Step {
 /// Only the last server gets the write, so the operator has to ask each.
 pub(super) async fn later_write(trial: &Trial<'_>) -> Step {
     let platform = trial.bench.objects.platform().await;
-    if platform.as_ref().is_some_and(|it| it.spec.target_writes != Some(TargetWrites::Refuse)) {
-        return Err(Verdict::skipped("the PublicationCluster does not have targetWrites: Refuse"));
+    if platform.as_ref().is_some_and(|it| it.spec.target_writes == Some(TargetWrites::Allow)) {
+        return Err(Verdict::skipped("the PublicationCluster has targetWrites: Allow"));
     }
     let spec = prepared(trial).await?;
     let (mut rows, written): (Placed, _) = (trial.placed(&OLD), Load { ids: 1000..1001, version: 3 }.rows());
@@ -54,7 +54,7 @@ pub(super) async fn later_write(trial: &Trial<'_>) -> Step {
     let status = answer(trial, spec, ErrorCode::Superseded).await?;
     if platform.is_none() && status.succeeded().is_ok() {
         return Err(Verdict::skipped(
-            "the write was dropped, as targetWrites: Allow does. You may not read the PublicationCluster, so check that it has that value or none",
+            "the write was dropped, as targetWrites: Allow does. You may not read the PublicationCluster, so check whether it has that value",
         ));
     }
     both(status.refused(ErrorCode::Superseded), trial.has(&trial.target, &rows)).await

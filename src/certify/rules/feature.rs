@@ -20,6 +20,8 @@ pub(crate) enum Feature {
     RowCount,
     Check,
     LaterWrite,
+    RacingWrite,
+    RacingPartitionWrite,
     Rebuild,
     Backfill,
     Rebalance,
@@ -80,7 +82,7 @@ mod tests {
     fn a_refusal_never_runs_alone() {
         assert_eq!(Feature::chosen(&[Check]), [First, Check]);
         assert_eq!(Feature::chosen(&[Rebuild, Check]), [Check, Rebuild]);
-        assert_eq!(Feature::chosen(&[]).len(), 15);
+        assert_eq!(Feature::chosen(&[]).len(), 17);
     }
 
     #[test]

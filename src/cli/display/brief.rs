@@ -84,24 +84,29 @@ fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>, evolved: boo
     let took = whole.started.as_ref().zip(whole.completed.as_ref());
     let took = took.map(|(from, to)| format!(" in {} s", to.0.duration_since(from.0).as_secs().max(1)));
     out += &format!("Succeeded{}.\n{}", took.unwrap_or_default(), warning_part(whole));
-    if tables.iter().all(|table| kept_until(table).is_some()) {
-        let what = match tables.as_slice() {
-            [table] if K::kind(&()) == "ClusterPublication" => {
-                let (spec, id) = (&table.spec, whole.operation.as_deref().unwrap_or_default());
-                let cluster =
-                    format!("{}/{}", spec.cluster_ref.namespace_or(&namespace), spec.cluster_ref.name);
-                let mut table = shell_word(&whole.target);
-                if split(&whole.target, None).is_err() {
-                    table += &format!(" --database {}", shell_word(&spec.database));
-                }
-                let evolve = if evolved { " --evolve" } else { "" };
-                format!("{table} --cluster {cluster} --to {id:.12}{evolve}")
-            }
-            _ => format!("set/{name}"),
-        };
-        out += &format!("To undo it:  publication-operator rollback {what} -n {namespace}\n");
-    }
+    out.extend(how_to_undo(object, evolved));
     out + &format!("Details:     publication-operator status {name} -n {namespace}\n")
+}
+
+/// A line with the command that undoes a publication. None unless every old table is kept.
+pub(in crate::cli) fn how_to_undo<K: Followed>(object: &K, evolved: bool) -> Option<String> {
+    let (shown, tables) = (object.shown(), object.publications());
+    let (whole, namespace) = (shown.whole(), object.namespace().unwrap_or_default());
+    let what = match tables.as_slice() {
+        [table] if K::kind(&()) == "ClusterPublication" => {
+            let (spec, id) = (&table.spec, whole.operation.as_deref().unwrap_or_default());
+            let cluster = format!("{}/{}", spec.cluster_ref.namespace_or(&namespace), spec.cluster_ref.name);
+            let mut table = shell_word(&whole.target);
+            if split(&whole.target, None).is_err() {
+                table += &format!(" --database {}", shell_word(&spec.database));
+            }
+            let evolve = if evolved { " --evolve" } else { "" };
+            format!("{table} --cluster {cluster} --to {id:.12}{evolve}")
+        }
+        _ => format!("set/{}", object.name_any()),
+    };
+    let is_kept = tables.iter().all(|table| kept_until(table).is_some());
+    is_kept.then(|| format!("To undo it:  publication-operator rollback {what} -n {namespace}\n"))
 }
 
 /// Otherwise the state of each replica matters, and the whole status is shown.
@@ -141,7 +146,7 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> 
     match kept_until(table) {
         Some(until) => rows.push(row(old, format!("kept until {until}"))),
         None if table.status.as_ref().is_some_and(|status| status.predecessor.is_some()) => {
-            rows.push(row(old, "not kept; --retain 1d would allow a rollback".to_owned()));
+            rows.push(row(old, "not kept".to_owned()));
         }
         None => {}
     }
@@ -152,5 +157,6 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> 
 fn kept_until(table: &ClusterPublication) -> Option<String> {
     let status = table.status.as_ref()?;
     let own = status.retained.iter().find(|kept| Some(&kept.operation_id) == status.operation_id.as_ref())?;
-    Some(own.until.0.to_string())
+    // The twin of a publication without retention is listed until the operator has dropped it.
+    (Some(&own.until) > status.completion_time.as_ref()).then(|| own.until.0.to_string())
 }

@@ -45,7 +45,17 @@ pub(super) fn error_part(view: &View) -> String {
     if is_checking(view) {
         return format!("Running the checks\n{}", wrapped("  ", &error.message, WIDTH));
     }
-    let mut out = format!("{}\n{}", error.code, wrapped("  ", &error.message, WIDTH));
+    // Only the condition has room for the statements, which must stay in one line each to be copied.
+    let ready = view
+        .conditions
+        .iter()
+        .find(|it| it.kind == ConditionType::Ready.as_str())
+        .filter(|_| view.has_late_writes());
+    let message = match ready {
+        Some(ready) => ready.message.split("; ").map(|part| format!("  {part}\n")).collect(),
+        None => wrapped("  ", &error.message, WIDTH),
+    };
+    let mut out = format!("{}\n{message}", error.code);
     if let Some(remedy) = &error.remedy {
         out.push_str(&wrapped("  ", &format!("-> {remedy}"), WIDTH));
         out.push_str(&format!("  More: publication-operator explain {}\n", error.code));

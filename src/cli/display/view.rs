@@ -4,6 +4,7 @@ use crate::api::{ClusterPublication, ClusterPublicationStatus, Outcome, ReplicaS
 use crate::presentation::pages::{find, remedy};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
+use publication_protocol::types::code::ErrorCode;
 use serde::Serialize;
 
 /// One object.
@@ -144,6 +145,11 @@ impl View {
             completed: completion_time,
             deleted: object.metadata.deletion_timestamp.clone(),
         }
+    }
+
+    /// It has failed, although its new rows are live.
+    pub(in crate::cli) fn has_late_writes(&self) -> bool {
+        self.error.as_ref().is_some_and(|error| error.code == ErrorCode::LateWrites.as_str())
     }
 
     /// Nothing about it will change any more.

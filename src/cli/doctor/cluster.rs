@@ -1,7 +1,7 @@
 //! What the object says by itself.
 
 use super::judge::{Told, plain};
-use crate::api::{ConditionType, PublicationCluster, is_true};
+use crate::api::{ConditionType, PublicationCluster, StaleCandidates, TargetWrites, is_true};
 use crate::presentation::note::{Level, Note};
 
 /// Repeated requests defeat the protocol, and no catalog shows who repeats them.
@@ -23,6 +23,19 @@ pub(super) fn judge(object: &PublicationCluster, told: &mut Told) {
         let evidence = "spec.suspend is true, so the operator starts no new publications".to_owned();
         let remedy = Some("Set spec.suspend to false when the maintenance is finished.");
         told.checks.push(plain(Level::Warn, "object", "api", evidence, remedy));
+    }
+    if spec.target_writes == Some(TargetWrites::Allow) {
+        let evidence =
+            "spec.targetWrites is Allow, so a publication drops the rows that were written to its target"
+                .to_owned();
+        let remedy = Some(
+            "Remove the field. A publication that is meant to drop such rows can say discardWrites: true.",
+        );
+        told.checks.push(plain(Level::Warn, "object", "X-6", evidence, remedy));
+    }
+    if spec.stale_candidates == Some(StaleCandidates::Allow) {
+        let evidence = "spec.staleCandidates is Allow, so an old candidate can replace newer rows".to_owned();
+        told.checks.push(plain(Level::Warn, "object", "X-5", evidence, Some("Remove the field.")));
     }
     if spec.access.is_empty() {
         let evidence = "spec.access is empty, so no namespace may publish to this cluster".to_owned();

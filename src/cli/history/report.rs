@@ -167,11 +167,11 @@ impl History {
         let old = retained.iter().rev().map(|kept| Generation {
             replaced_by: Some(kept.operation_id.clone()),
             by_rebuild: is_rebuild(Some(&kept.operation_id)),
-            until: Some(kept.until.clone()),
+            until: (!kept.has_late_writes).then(|| kept.until.clone()),
             partition_count: kept.partition_count,
             partitions: listed(kept),
             ..generation(
-                if kept.until > *now { State::Retained } else { State::Expired },
+                if kept.until > *now || kept.has_late_writes { State::Retained } else { State::Expired },
                 &kept.table,
                 &|status| uuid(status) == Some(&kept.uuid),
             )

@@ -34,9 +34,9 @@ pub(in crate::cli) struct Args {
     /// Restore the table on the replicas that respond, and exit with 0 once they serve it. Needs the verdict role.
     #[arg(long)]
     allow_unreachable: bool,
-    /// Restore a table that a rebuild has replaced, although it lacks the rows that were inserted since.
+    /// Restore the table although it lacks the rows that were written since it was replaced.
     #[arg(long)]
-    hide_new_rows: bool,
+    pub(super) hide_new_rows: bool,
     /// Give the target's Distributed tables the columns of the restored table, under your ClickHouse login.
     #[arg(long, conflicts_with = "allow_unreachable")]
     pub(super) evolve: bool,
@@ -141,6 +141,7 @@ async fn with_distributed_tables(
     let ended = async { submission.follow(&submission.create(spec, &[]).await?).await }.await;
     match ended {
         Ok(0) => adjust(&session, &live, &if_restored).await?,
+        Ok(REFUSED) if submission.is_published().await => adjust(&session, &live, &if_restored).await?,
         Ok(REFUSED) | Err(Stop::Refused(_)) => adjust(&session, &live, &if_refused).await?,
         _ => if_restored
             .iter()

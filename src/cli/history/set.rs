@@ -2,7 +2,7 @@
 
 use super::report::History;
 use super::rollback::{Args, restore, rollback_of};
-use crate::api::{ClusterPublication, Outcome, Phase, PublicationSet, Retain};
+use crate::api::{ClusterPublication, Phase, PublicationSet, Retain};
 use crate::cli::failure::Stop;
 use crate::cli::named;
 use crate::cli::output::note;
@@ -41,14 +41,15 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     if let Some(earlier) = submission.earlier().await? {
         return submission.follow(&earlier).await;
     }
-    let tables = restoring(&set, &named::all(&client, Some(&namespace)).await?).map_err(Stop::Refused)?;
+    let mut tables = restoring(&set, &named::all(&client, Some(&namespace)).await?).map_err(Stop::Refused)?;
+    tables.iter_mut().for_each(|table| table.discard_writes = args.hide_new_rows);
     note(&format!("Rolling back the {} tables of set/{name}.", tables.len()));
     submission.follow(&submission.create(&Spec { tables, ..submission.spec.clone() }, &[]).await?).await
 }
 
 /// The `tables` of the rollback. `objects` are the publications of the namespace.
 fn restoring(set: &PublicationSet, objects: &[ClusterPublication]) -> Result<Vec<Spec>, String> {
-    if set.status.as_ref().and_then(|status| status.outcome) != Some(Outcome::Succeeded) {
+    if !set.status.as_ref().is_some_and(|status| status.summary().is_published()) {
         return Err(format!("set/{} has not succeeded, so there is nothing to roll back", set.name_any()));
     }
     let one = |object: &ClusterPublication| {

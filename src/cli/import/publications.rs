@@ -3,7 +3,7 @@
 use super::Args;
 use crate::api::{
     COPIED_FROM_ANNOTATION, ClusterPublication, ClusterRef, IMPORTED_FROM_ANNOTATION, Outcome, PlanMode,
-    Retain, TABLE_ROWS_ANNOTATION,
+    PublicationRisk, Retain, TABLE_ROWS_ANNOTATION,
 };
 use crate::cli::display::view::View;
 use crate::cli::display::watch::{Viewer, follow};
@@ -60,7 +60,11 @@ impl<'a> Publications<'a> {
             else {
                 continue;
             };
-            let outcome = object.status.as_ref().and_then(|it| it.outcome);
+            // After `LATE_WRITES` the table is published, and the look into its old table reports the rows.
+            let outcome = object
+                .status
+                .as_ref()
+                .and_then(|it| it.is_published().then_some(Outcome::Succeeded).or(it.outcome));
             earlier
                 .submitted
                 .extend((outcome != Some(Outcome::Failed)).then(|| object.spec.candidate.clone()));
@@ -167,11 +171,16 @@ impl<'a> Publications<'a> {
         let (mut code, deadline) = (0, self.deadline());
         for object in objects {
             let view = self.outcome(object, deadline).await?;
-            match view.outcome {
-                Some(Outcome::Succeeded) => published(&object.spec.target),
-                _ => report.errors.push(self.trouble(object, &view)),
+            if view.outcome == Some(Outcome::Succeeded) || view.has_late_writes() {
+                published(&object.spec.target);
             }
-            code = code.max(exit_code(view.outcome));
+            // The caller looks into the old table of a target that was empty, and says what to do with its rows.
+            let is_looked_into =
+                view.has_late_writes() && object.annotations().contains_key(EMPTY_TARGET_ANNOTATION);
+            if view.outcome != Some(Outcome::Succeeded) && !is_looked_into {
+                report.errors.push(self.trouble(object, &view));
+                code = code.max(exit_code(view.outcome));
+            }
         }
         Ok(code)
     }
@@ -192,6 +201,8 @@ impl<'a> Publications<'a> {
             rows: Some(rows),
             retain: Some(Retain::of(retention)),
             discard_writes: discards_writes,
+            // The tables of the views are imported too.
+            accept: vec![PublicationRisk::StaleViews],
             ..Spec::default()
         };
         Submission::through(self.kube.clone(), &self.options, spec, &[])

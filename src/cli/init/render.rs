@@ -61,10 +61,7 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
             lines.push(format!("  - endpoint: {}{doubt}", quoted(&replica.address.to_string())));
         }
     }
-    lines.extend(
-        ["membership: Follow", "recovery: Automatic", "staleCandidates: Refuse", "targetWrites: Refuse"]
-            .map(str::to_owned),
-    );
+    lines.extend(["membership: Follow", "recovery: Automatic"].map(str::to_owned));
     let reference = |suffix: &str| format!("{{name: {}}}", quoted(&format!("{}{suffix}", args.secret)));
     lines.extend(["auth:".to_owned(), format!("  secretRef: {}", reference(""))]);
     if args.ca_file.is_some() || args.client_cert.is_some() {

@@ -18,13 +18,13 @@ pub(super) use platform::Place;
 pub(super) use progress::{Line, draw, redraw};
 pub(super) use table::adjust;
 
-use super::exit::{self, BLOCKED, usage_error};
+use super::exit::{self, BLOCKED, REFUSED, usage_error};
 use super::failure::Stop;
 use super::output::note;
 use super::submit::{self, Options, Spec, Submission};
 use super::target::{TableArgs, reference};
 use super::{clusters, offenders};
-use crate::api::{ClusterPublication, ClusterRef, Outcome};
+use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef};
 use crate::loader::{parameters, placeholders};
 use clap::{ArgGroup, ValueHint};
 use kube::ResourceExt;
@@ -150,13 +150,13 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let session = || Ok::<_, Stop>(args.connection.session()?.with_parameters(&parameters, text));
     let (object, shards) = match (submission.earlier().await?, &query) {
         // The same query may have new rows. Only an invocation id says that this is the same run.
-        (Some(object), Some(_)) if object.spec.invocation_id.is_none() && has_succeeded(&object) => {
+        (Some(object), Some(_)) if object.spec.invocation_id.is_none() && is_published(&object) => {
             return Err(Stop::Refused(
                 "a publication with this --name has already succeeded. Pass a new --name or --invocation-id to publish again".to_owned(),
             ));
         }
         (Some(object), _) => {
-            if has_succeeded(&object) {
+            if is_published(&object) {
                 repeated::check(args, &submission, &object).await?;
             }
             if args.file.as_ref().is_some_and(|path| !path.is_file()) {
@@ -180,7 +180,9 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
         let (client, namespace) = (submission.client(), submission.namespace());
         note(&offenders::queries(client, namespace, &object.name_any(), shards.as_deref()).await);
     }
-    if code == 0 && args.table.has_distributed_step() {
+    if args.table.has_distributed_step()
+        && (code == 0 || (code == REFUSED && submission.is_published().await))
+    {
         let completed =
             submission.unless_interrupted(async { table::complete(args, &submission, &session()?).await });
         completed.await.inspect_err(|_| {
@@ -190,8 +192,8 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     Ok(code)
 }
 
-fn has_succeeded(object: &ClusterPublication) -> bool {
-    object.status.as_ref().is_some_and(|status| status.outcome == Some(Outcome::Succeeded))
+fn is_published(object: &ClusterPublication) -> bool {
+    object.status.as_ref().is_some_and(ClusterPublicationStatus::is_published)
 }
 
 /// The text of a file, or of standard input for `-`.

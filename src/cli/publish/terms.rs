@@ -1,15 +1,17 @@
 //! The options of `publish` that become spec fields: rows, checks, approval and retention.
 
 use super::{CHECKS, Checks};
-use crate::api::{DistributeBy, Retain};
+use crate::api::{DistributeBy, PublicationRisk, Retain};
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::{Rows, Spec, duration};
 use crate::loader::{Candidate, Held, Loaded, Target};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 use publication_protocol::admission::partitions::shown;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use strum::VariantNames;
 
 const ROWS: &str = "Rows";
 const PARTITIONS: &str = "Partitions";
@@ -54,7 +56,10 @@ pub(super) struct Terms {
     /// When a person must approve the publication.
     #[arg(long, value_name = "WHEN", value_parser = ["None", "Required", "OnWarning"], help_heading = CHECKS)]
     approval: Option<String>,
-    /// Keep the replaced table for a rollback this long, such as 1d.
+    /// A risk that would otherwise block the publication.
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = PossibleValuesParser::new(PublicationRisk::VARIANTS).try_map(|risk| risk.parse::<PublicationRisk>()), help_heading = CHECKS)]
+    accept: Vec<PublicationRisk>,
+    /// Keep the replaced table for a rollback this long, such as 7d; 0 drops it. By default it stays for a day, or until the next publication.
     #[arg(long, value_name = "DURATION", value_parser = duration, help_heading = CHECKS)]
     retain: Option<Duration>,
 }
@@ -70,6 +75,7 @@ impl Terms {
             empty_partitions: self.empty_partition.clone(),
             checks: self.checks.list()?,
             approval: self.approval.clone(),
+            accept: self.accept.clone(),
             retain: self.retain.map(Retain::of),
             ..Spec::default()
         })

@@ -11,7 +11,7 @@ pub(super) use options::{Options, cluster, duration};
 pub(super) use spec::{Rows, Spec};
 
 use super::colour;
-use super::display::brief::Brief;
+use super::display::brief::{Brief, how_to_undo};
 use super::display::watch::{Followed, Viewer, Watch, follow};
 use super::exit::exit_code;
 use super::failure::{Failure, Stop};
@@ -129,16 +129,23 @@ impl<'a, K: Followed> Submission<'a, K> {
     pub(super) async fn follow(&self, object: &K) -> Result<u8, Stop> {
         let stop = self.interrupted_or_late(self.options.timeout);
         let Options { output, verbose, .. } = *self.options;
-        let mut viewer: Box<dyn Viewer<K>> = match output == Format::Table && colour::draws() && !verbose {
-            true => {
-                Box::new(Brief::new(object, self.counted.get().cloned(), self.evolved.get() == Some(&true)))
-            }
+        let (is_brief, evolved) =
+            (output == Format::Table && colour::draws() && !verbose, self.evolved.get() == Some(&true));
+        let mut viewer: Box<dyn Viewer<K>> = match is_brief {
+            true => Box::new(Brief::new(object, self.counted.get().cloned(), evolved)),
             false => Box::new(Watch::new(output, true)),
         };
         let missing = || Failure::from(format!("{} was deleted", self.shown()));
         let outcome = follow(viewer.as_mut(), (self.api(), object), |_| true, missing, stop).await?;
         let watch = format!("publication-operator status {} -n {} --watch", self.name, self.namespace());
         match outcome {
+            Some(Outcome::Succeeded) if !is_brief => {
+                let ended = self.existing().await.ok().flatten();
+                ended
+                    .and_then(|object| how_to_undo(&object, evolved))
+                    .iter()
+                    .for_each(|line| note(line.trim_end()));
+            }
             Some(Outcome::Succeeded | Outcome::Failed) => {}
             Some(Outcome::Blocked) => {
                 note(&format!("The publication is blocked, and continues when the cause is fixed: {watch}"));
@@ -186,6 +193,14 @@ impl<'a, K: Followed> Submission<'a, K> {
 
     fn shown(&self) -> String {
         format!("{} {}/{}", K::kind(&()), self.namespace(), self.name)
+    }
+}
+
+impl Submission<'_> {
+    /// Whether the new rows are live, as they also are after `LATE_WRITES`.
+    pub(super) async fn is_published(&self) -> bool {
+        let found = self.existing().await.ok().flatten();
+        found.and_then(|object| object.status).is_some_and(|status| status.is_published())
     }
 }
 

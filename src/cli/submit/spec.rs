@@ -1,6 +1,6 @@
 //! The spec that a command sends.
 
-use crate::api::{ClusterRef, DistributeBy, Restore, Retain};
+use crate::api::{ClusterRef, DistributeBy, PublicationRisk, Restore, Retain};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -25,6 +25,7 @@ pub(in crate::cli) struct Spec {
     pub retain: Option<Retain>,
     pub restore: Option<Restore>,
     pub discard_writes: bool,
+    pub accept: Vec<PublicationRisk>,
     pub tables: Vec<Spec>,
 }
 

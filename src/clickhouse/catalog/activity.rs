@@ -5,7 +5,8 @@ use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::admission::activity::{
-    ActivityAnswer, DDL_SETTINGS, Forwarder, QueuedInsert, ReplicaActivity, RunningQuery,
+    ActivityAnswer, BackgroundWrite, DDL_SETTINGS, Forwarder, QueryProgress, QueuedInsert, ReplicaActivity,
+    RunningQuery,
 };
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::sql::engine::EngineName;
@@ -33,18 +34,29 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
     let mut its = ReplicaActivity::idle(stack.server.clone());
     let (values, queries): (Vec<String>, Vec<_>) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     its.settings = DDL_SETTINGS.iter().map(|(name, _)| (*name).to_owned()).zip(values).collect();
-    for (id, user, database, head, function) in queries {
-        its.queries.push(RunningQuery { id, user, database, head, function });
+    for (
+        id,
+        user,
+        database,
+        head,
+        function,
+        (elapsed_ms, is_flush, awaits_flush, has_slept, ignores_delay),
+    ) in queries
+    {
+        let progress = QueryProgress { elapsed_ms, is_flush, awaits_flush, has_slept, ignores_delay };
+        its.queries.push(RunningQuery { id, user, database, head, function, progress });
     }
     for (database, table, id) in stack.rows()? {
         its.queued.push(QueuedInsert { table: TableName { database, table }, id });
     }
-    let (mut may_hold, mut has_views) = (false, false);
+    let (mut may_hold, mut has_views, mut has_kafka, mut buffers) = (false, false, false, Vec::new());
     for (database, table, engine, clause, is_hidden) in stack.rows::<(_, _, String, _, u8)>()? {
         may_hold |= matches!(engine.as_str(), "Buffer" | "Distributed");
         has_views |= engine.is_view();
-        if !matches!(engine.as_str(), "LiveView" | "WindowView") {
+        has_kafka |= engine == "Kafka";
+        if !matches!(engine.as_str(), "Kafka" | "LiveView" | "WindowView") {
             let name = TableName { database, table };
+            buffers.extend(engine.is_buffer().then(|| name.clone()));
             its.hidden.extend((is_hidden != 0).then(|| name.clone()));
             its.forwarders.push(Forwarder { name, clause });
         }
@@ -55,6 +67,8 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
         if has_views {
             reads.extend([sql::triggers(), sql::just_written()]);
         }
+        reads.extend((!buffers.is_empty()).then(sql::buffer_flush));
+        reads.extend(has_kafka.then(sql::kafka_cycles));
         // It always has a row, which says who answers.
         reads.push(identity());
         let mut stack = Stack::read(connection, endpoint, &reads).await?;
@@ -65,6 +79,18 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
                 its.triggers.extend(views.into_iter().map(|view| (source.clone(), named(view))));
             }
             its.just_written = stack.rows()?.into_iter().map(named).collect();
+        }
+        if !buffers.is_empty() && !stack.rows::<(String,)>()?.is_empty() {
+            let flush = |table| BackgroundWrite { table, is_kafka: false, id: String::new() };
+            its.background.extend(buffers.into_iter().map(flush));
+        }
+        if has_kafka {
+            let cycle = |(database, table, id)| BackgroundWrite {
+                table: TableName { database, table },
+                is_kafka: true,
+                id,
+            };
+            its.background.extend(stack.rows()?.into_iter().map(cycle));
         }
     }
     Ok(its)

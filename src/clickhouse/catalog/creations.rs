@@ -4,7 +4,7 @@ use crate::clickhouse::sql::creations::reads;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::admission::age::{Creation, Creations};
-use publication_protocol::admission::writes::LastWrite;
+use publication_protocol::admission::writes::{LastWrite, Numbering};
 use publication_protocol::observation::failure::ReadFailure;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -17,6 +17,8 @@ struct Partition {
     /// The time of the oldest part that has this block.
     seconds: i64,
     oldest_active_seconds: Option<i64>,
+    part_block: i64,
+    has_rows: bool,
 }
 
 #[derive(Deserialize)]
@@ -44,6 +46,7 @@ struct Table<'a> {
     defined_seconds: i64,
     /// The same on the replicas that share its rows.
     group: String,
+    is_replicated: bool,
     partitions: Vec<&'a Partition>,
     /// The nodes of all tables, or none if this one is not in the default ensemble.
     nodes: &'a [Node],
@@ -81,6 +84,11 @@ impl Table<'_> {
         let mut transactions = BTreeMap::from_iter(parts.keys().map(|id| (*id, None)));
         transactions
             .extend(self.children("/block_numbers").map(|it| (&it.name, Some(it.children_changed_by))));
+        let numbering = match self.creation().transaction {
+            Some(since) => Numbering::Transactions { since },
+            None if self.is_replicated => Numbering::ByPartition,
+            None => Numbering::Plain,
+        };
         let write = |(id, transaction): (&String, Option<i64>)| LastWrite {
             uuid: self.uuid.clone(),
             group: self.group.clone(),
@@ -89,6 +97,9 @@ impl Table<'_> {
             commit: commits.get(id).copied(),
             block: parts.get(id).map_or(-1, |it| it.block),
             seconds: parts.get(id).map_or(0, |it| it.seconds),
+            part_block: parts.get(id).map_or(-1, |it| it.part_block),
+            has_rows: parts.get(id).is_some_and(|it| it.has_rows),
+            numbering,
         };
         transactions.into_iter().map(write).filter(|it| it.transaction.is_some() || it.block >= 0).collect()
     }
@@ -122,6 +133,7 @@ pub(super) fn of_replica(mut stack: Stack) -> Result<OfServer, ReadFailure> {
         let replica = replicas.iter().find(|it| it.table == name);
         let table = Table {
             group: replica.map_or_else(|| format!("{}{uuid}", stack.server), |it| it.path.clone()),
+            is_replicated: replica.is_some(),
             uuid,
             defined_seconds,
             partitions: partitions.iter().filter(|it| it.table == name).collect(),

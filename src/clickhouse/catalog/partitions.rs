@@ -28,6 +28,7 @@ rows! {
         unwritable: u64,
         queued_ranges: u64,
         drop_bytes_max: u64,
+        target_parts: u64,
         running: u64,
         links: Vec<(String, i64, u64)>,
         outdated: Vec<(String, i64)>,
@@ -36,6 +37,7 @@ rows! {
     LogRow of "the target's replication log" {
         entries: Vec<u64>,
         replacements: Vec<(u64, String, u8)>,
+        additions: Vec<(u64, String)>,
     }
 }
 
@@ -118,6 +120,7 @@ async fn replica(
         Some(engine.with_fresh_path()).filter(|it| Engine::parse(it) != engine).unwrap_or_default();
     let settings = engine.settings_for_a_copy(row.definition(&ask.target));
     its.fixed_granules = row.fixed_granules > 0;
+    its.target_is_empty = row.target_parts == 0;
     let zoned = row.zoned_columns(ask);
     if ask.zones && !zoned.is_empty() {
         for (name, table) in [(&ask.target, &mut its.target), (&ask.source, &mut its.source)] {
@@ -151,6 +154,7 @@ async fn log(
     let row = connection.read::<LogRow>(endpoint, &sql::log(path, ask)).await.ok()?.1.pop()?;
     let log = TableLog {
         entries: row.entries,
+        additions: row.additions,
         replacements: row.replacements.into_iter().map(|(entry, id, own)| (entry, id, own != 0)).collect(),
     };
     Some(log)

@@ -29,14 +29,16 @@ pub(super) fn matters(grant: &Grant, ask: &PreflightAsk, control_database: &str)
     }
 }
 
-/// Sets `wildcard` on those of the user's grants that are on a prefix, if any grant `matters`.
+/// Sets `wildcard` on those of the user's grants, and of anybody's revokes, that are on a prefix, if any grant `matters`.
 pub(super) async fn mark(
     connection: &Connection,
     endpoint: &Endpoint,
     grants: &mut [Grant],
     matters: impl Fn(&Grant) -> bool,
 ) -> Result<(), ReadFailure> {
-    let in_doubt = grants.iter().filter(|it| it.own && !it.wildcard && it.database.is_some() && matters(it));
+    let in_doubt = grants
+        .iter()
+        .filter(|it| (it.own || it.revoked) && !it.wildcard && it.database.is_some() && matters(it));
     let grantees: BTreeSet<&str> = in_doubt.map(|grant| grant.grantee.as_str()).collect();
     if grantees.is_empty() {
         return Ok(());

@@ -10,6 +10,9 @@ use publication_protocol::sql::parse::TableName;
 
 /// Without it, newer servers stop a statement at the first partition that the source lacks.
 const EMPTY_SOURCE: &str = "allow_replace_partition_from_empty_source";
+/// Any ALTER checks the keys and indexes of its table again.
+const CHECKED_AGAIN: [&str; 3] =
+    ["allow_suspicious_indices", "allow_suspicious_primary_key", "allow_suspicious_ttl_expressions"];
 const ZONE: &str = "session_timezone";
 pub(in crate::clickhouse) const FLATTEN: &str = "flatten_nested";
 
@@ -34,11 +37,13 @@ pub(super) async fn settings(
     endpoint: &Endpoint,
     statement: &Local,
 ) -> Result<Vec<(String, String)>, ReadFailure> {
+    let allowing = async |wanted: &[&str]| {
+        let known = names(connection, endpoint, &sql::changeable(wanted, false)).await?;
+        Ok(known.into_iter().map(|name| (name, "1".to_owned())).collect())
+    };
     match statement {
-        Local::ReplacePartitions { .. } => {
-            let known = names(connection, endpoint, &sql::changeable(&[EMPTY_SOURCE], false)).await?;
-            Ok(known.into_iter().map(|name| (name, "1".to_owned())).collect())
-        }
+        Local::ReplacePartitions { .. } => allowing(&[EMPTY_SOURCE]).await,
+        Local::Settings(..) => allowing(&CHECKED_AGAIN).await,
         Local::CreateTwin { of, uuid, .. } => {
             settings_of_a_copy(connection, endpoint, of, uuid.is_none()).await
         }

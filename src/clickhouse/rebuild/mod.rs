@@ -29,8 +29,8 @@ use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment};
 use publication_protocol::driver::rebuild::View;
 use publication_protocol::driver::rebuild::port::{
-    Background, Description, Dictionary, Effort, Logged, Order, Process, Queries, QueryLog, Rows, Statements,
-    Tables, Workloads, Writes,
+    Description, Dictionary, Effort, Logged, Merges, Order, Process, Queries, QueryLog, Rows, Statements,
+    Tables, Workloads,
 };
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::mutation::Mutation;
@@ -289,12 +289,9 @@ impl Tables for Servers<'_> {
         self.system.rows_of_all(|| sql::refreshes(views)).await
     }
 
-    async fn background_writes(&self, of: &Background) -> Result<Writes, Finding> {
-        let mut reads = Vec::new();
-        for endpoint in self.connection.endpoints() {
-            let own = sql::background_writes(of).into_iter();
-            reads.extend(own.map(|read| self.system.rows::<(String,)>(endpoint, read)));
-        }
+    async fn merges(&self, tables: &[TableName]) -> Result<Merges, Finding> {
+        let endpoints = self.connection.endpoints().iter();
+        let reads = endpoints.map(|endpoint| self.system.rows::<(String,)>(endpoint, sql::merges(tables)));
         let each = try_join_all(reads).await?.into_iter();
         Ok(each.flat_map(|(server, rows)| rows.into_iter().map(move |(id,)| (server.clone(), id))).collect())
     }

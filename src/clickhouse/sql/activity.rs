@@ -17,6 +17,10 @@ const QUIET_SECONDS: u32 = 10;
 /// of any length, and is skipped.
 pub(super) const HEAD: &str = r"replaceRegexpOne(toValidUTF8(normalizeQueryKeepNames(query)), '(?is)^\\s*WITH\\b.*?\\bINSERT\\s+INTO', 'INSERT INTO')";
 
+/// The fields of a `QueryProgress`.
+const PROGRESS: &str = "(toUInt32(least(elapsed, 1e6) * 1000), toBool(query_kind = 'AsyncInsertFlush'), toBool(ProfileEvents['AsyncInsertQuery'] > 0), \
+    toBool(ProfileEvents['DelayedInserts'] > 0), toBool(mapContains(Settings, 'parts_to_delay_insert')))";
+
 /// The table function that a query inserts into.
 pub(super) fn called() -> String {
     format!("extract(toValidUTF8(query), {})", literal(&format!(r"(?i)\bFUNCTION\s+{REMOTE_CALL}")))
@@ -28,7 +32,7 @@ pub(in crate::clickhouse) fn permissions_and_queries() -> Inner {
     let values = DDL_SETTINGS.map(|(name, _)| format!("toString(toUInt64(getSetting({})))", literal(name)));
     Inner(format!(
         "SELECT [{}], groupArray((toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
-         toValidUTF8(substring({HEAD}, 1, 2048)), {})) \
+         toValidUTF8(substring({HEAD}, 1, 2048)), {}, {PROGRESS})) \
          FROM system.processes WHERE query_kind IN ('Insert', 'AsyncInsertFlush', 'Create', 'Alter', 'Update', 'Delete')",
         values.join(", "),
         called(),
@@ -51,11 +55,11 @@ pub(in crate::clickhouse) fn holding() -> Inner {
     ))
 }
 
-/// And the other engines that an insert can trigger. The last column says whether the definition is hidden.
+/// And the Kafka tables, and the other engines that an insert can trigger. The last column says whether the definition is hidden.
 pub(in crate::clickhouse) fn forwarders() -> Inner {
     Inner(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name), engine, \
-         multiIf(engine = 'MaterializedView', extract(toValidUTF8(create_table_query), {}), \
+         multiIf(engine = 'Kafka', '', engine = 'MaterializedView', extract(toValidUTF8(create_table_query), {}), \
          engine_full = '', extract(toValidUTF8(create_table_query), {}), toValidUTF8(engine_full)) AS clause, \
          toUInt8(create_table_query = '') FROM system.tables WHERE {OWN_DATABASES} AND {}",
         literal(BEFORE_COLUMNS),
@@ -64,6 +68,7 @@ pub(in crate::clickhouse) fn forwarders() -> Inner {
             "Alias",
             "Buffer",
             "Distributed",
+            "Kafka",
             "MaterializedView",
             "Proxy",
             "StorageProxy",
@@ -71,6 +76,24 @@ pub(in crate::clickhouse) fn forwarders() -> Inner {
             "WindowView"
         ]),
     ))
+}
+
+/// It has a row while any Buffer table of the server is flushed in the background.
+pub(in crate::clickhouse) fn buffer_flush() -> Inner {
+    Inner("SELECT metric FROM system.metrics WHERE metric = 'BackgroundBufferFlushSchedulePoolTask' AND value > 0".to_owned())
+}
+
+/// Texts that stay the same while a cycle of a Kafka table lasts.
+///
+/// A cycle takes its consumers only after it has opened its destination. So besides each used consumer the table counts too, until
+/// one of its cycles has returned a consumer or has failed.
+pub(in crate::clickhouse) fn kafka_cycles() -> Inner {
+    Inner(
+        "SELECT toValidUTF8(database), toValidUTF8(table), arrayJoin(arrayPushBack(used, ended)) AS cycle FROM (SELECT database, table, \
+         groupArrayIf(toString(last_used), is_currently_used) AS used, toString((max(last_used), min(exceptions.time))) AS ended \
+         FROM system.kafka_consumers GROUP BY database, table)"
+            .to_owned(),
+    )
 }
 
 pub(in crate::clickhouse) fn triggers() -> Inner {

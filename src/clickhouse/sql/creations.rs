@@ -25,7 +25,8 @@ pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 4
         format!("SELECT name, toString(uuid), toInt64(metadata_modification_time) FROM system.tables WHERE {names}"),
         format!("SELECT table, zookeeper_path, zookeeper_name, replica_name FROM system.replicas WHERE {own}"),
         format!(
-            "SELECT table, partition_id, max({BLOCK}), argMax({MODIFIED}, ({BLOCK}, -{MODIFIED})), minIfOrNull({MODIFIED}, active) \
+            "SELECT table, partition_id, max({BLOCK}), argMax({MODIFIED}, ({BLOCK}, -{MODIFIED})), minIfOrNull({MODIFIED}, active), \
+             max(max_block_number), toBool(countIf(active AND rows > 0) > 0) \
              FROM system.parts WHERE {own} GROUP BY table, partition_id"
         ),
         // A server refuses an empty list of paths, so the root is always in it.

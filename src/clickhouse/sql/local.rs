@@ -37,6 +37,19 @@ pub(crate) fn statement(statement: &Local) -> Sql {
             let engine = if engine.is_empty() { String::new() } else { format!(" ENGINE = {engine}") };
             format!("CREATE TABLE {}{uuid} AS {}{engine}", table(twin), table(of))
         }
+        Local::Settings(name, settings) => {
+            let set = settings
+                .iter()
+                .filter_map(|(mark, value)| Some(format!("{} = {}", mark.setting(), value.as_ref()?)));
+            let reset = settings
+                .iter()
+                .filter(|(_, value)| value.is_none())
+                .map(|(mark, _)| mark.setting().to_owned());
+            let lists = [("MODIFY", Vec::from_iter(set)), ("RESET", Vec::from_iter(reset))];
+            let commands = lists.iter().filter(|(_, list)| !list.is_empty());
+            let commands = commands.map(|(verb, list)| format!("({verb} SETTING {})", list.join(", ")));
+            format!("ALTER TABLE {} {}", table(name), Vec::from_iter(commands).join(", "))
+        }
         Local::DropTwin(twin) => {
             format!("DROP TABLE IF EXISTS {} SETTINGS max_table_size_to_drop = 0", table(twin))
         }

@@ -73,6 +73,7 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
          WHERE database = {database} AND table = {target} AND type = 'REPLACE_RANGE'), 0) AS queued_ranges, \
          ifNull(coalesce((SELECT toUInt64OrNull(any(value)) FROM system.settings WHERE name = 'max_partition_size_to_drop' AND changed), \
          (SELECT toUInt64OrNull(any(value)) FROM system.server_settings WHERE name = 'max_partition_size_to_drop')), 0) AS drop_bytes_max, \
+         ifNull((SELECT count() FROM system.parts WHERE database = {database} AND table = {target} AND active), 0) AS target_parts, \
          {running} AS running, {links} AS links, {outdated} AS outdated"
     ))
 }
@@ -139,9 +140,11 @@ pub(in crate::clickhouse) fn log(keeper_path: &str, ask: &PartitionAsk) -> Sql {
     let line = |name: &String| format!("\nfrom_table: {}\n", name.replace('\\', "\\\\").replace('\'', "\\'"));
     let lines: Vec<String> = ask.former_source.iter().chain([&ask.source]).map(line).collect();
     let (path, lines) = (literal(&format!("{keeper_path}/log")), literals(lines.iter().map(String::as_str)));
+    let adds_a_part = literal(r"\n(?:get|attach)\n([^_\n]+)_");
     Sql(format!(
-        "SELECT {SERVER}, groupArray(entry) AS entries, groupArrayIf((entry, id, own), id != '') AS replacements FROM \
-         (SELECT toUInt64(substring(name, 5)) AS entry, extract(value, 'drop_range_name: ([^_]+)_') AS id, \
+        "SELECT {SERVER}, groupArray(entry) AS entries, groupArrayIf((entry, id, own), id != '') AS replacements, \
+         groupArrayIf((entry, added_to), added_to != '') AS additions FROM \
+         (SELECT toUInt64(substring(name, 5)) AS entry, extract(value, 'drop_range_name: ([^_]+)_') AS id, extract(value, {adds_a_part}) AS added_to, \
          toUInt8(multiSearchAny(value, [{lines}])) AS own FROM system.zookeeper WHERE path = {path})"
     ))
 }

@@ -3,6 +3,7 @@
 use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
 use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, of_profiles};
 use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
+use publication_protocol::types::identity::RETIRED_INFIX;
 use std::collections::BTreeSet;
 
 /// The server's own views are in these databases, and read only system tables.
@@ -126,7 +127,7 @@ pub(crate) fn system_column_type(table: &str, column: &str) -> Inner {
     ))
 }
 
-/// The user's own grants and its roles', and everybody's on columns of the names.
+/// The user's own grants and its roles', everybody's on columns of the names, and the revokes on the first name or its prefixes.
 pub fn grants(database: &str, names: &[&str], wildcards: bool) -> Inner {
     grants_where(wildcard(wildcards), &on_columns(database, names))
 }
@@ -138,9 +139,10 @@ pub(in crate::clickhouse) fn grants_on_any_version(database: &str, names: &[&str
 
 fn on_columns(database: &str, names: &[&str]) -> String {
     format!(
-        " OR (database = {} AND table IN ({}) AND column IS NOT NULL)",
+        " OR (database = {} AND ((table IN ({}) AND column IS NOT NULL) OR (is_partial_revoke AND startsWith({}, table))))",
         literal(database),
-        literals(names.iter().copied())
+        literals(names.iter().copied()),
+        literal(&format!("{}{RETIRED_INFIX}", names.first().unwrap_or(&"")))
     )
 }
 

@@ -183,7 +183,9 @@ async fn run(
     // By itself, a publication that its preflight has blocked looks again only after minutes, while the copy has to keep up.
     // So does one that waits for the copy, and the pass that ended the copy may have lost the answer to its write.
     let is_due = match &request.readiness {
-        Readiness::Objects(why) => why.is_about(Rule::B9) && why.severity == Severity::Block,
+        Readiness::Objects(why) => {
+            (why.is_about(Rule::B9) || why.is_about(Rule::B12)) && why.severity == Severity::Block
+        }
         Readiness::Admissible => memory.view.record.as_ref().is_some_and(|it| it.stage == Stage::Proved),
         Readiness::Ready | Readiness::Failed(_) => false,
     };

@@ -1,4 +1,4 @@
-//! W-4: what a row says. `Failed` promises that this request leaves every table as it was, so whatever is not known is `Blocked`.
+//! W-4: what a row says. `Failed` promises that this request leaves every table as it was, unless its code is `LATE_WRITES`. So whatever is not known is `Blocked`.
 
 use super::object::Requested;
 use crate::api::{CheckStatus, ClusterPublicationStatus, ConditionType, Outcome, Word};
@@ -70,7 +70,7 @@ pub(super) fn of_object(object: &Requested) -> Reply {
         Some(Outcome::Failed) => {
             // The platform gave up lost records, or verdicts ended the tables of a set differently.
             let changed = tables.any(|table| table.outcome == Some(Outcome::Succeeded));
-            if changed || code == ErrorCode::AuthorityLost.as_str() {
+            if (changed && !status.has_late_writes()) || code == ErrorCode::AuthorityLost.as_str() {
                 message = format!("the publication has ended, but a table may have changed: {message}");
                 BLOCKED
             } else {
@@ -113,6 +113,7 @@ fn warning(of_admission: Option<&str>, checks: &[&CheckStatus]) -> Option<String
 pub(super) fn of_reused_id(first: &Reply) -> Reply {
     let (outcome, fate) = match first.outcome {
         SUCCEEDED => (FAILED, "was published"),
+        FAILED if first.code == ErrorCode::LateWrites.as_str() => (FAILED, "was published"),
         FAILED => (FAILED, "has failed"),
         _ => (BLOCKED, "may still go live, unless it is withdrawn in time"),
     };

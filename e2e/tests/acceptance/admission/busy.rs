@@ -20,7 +20,7 @@ pub const CASES: &[Case] = &[
     case("busy_insert_begins_after_admission", 2, |s| Box::pin(late_insert(s))).by_default(),
     case("busy_rows_on_their_way_to_the_candidate", 2, |s| Box::pin(waiting_rows(s))),
     case("busy_inserts_through_other_tables", 2, |s| Box::pin(indirect_inserts(s))),
-    case("busy_writers_to_the_target_are_a_warning", 2, |s| Box::pin(target_writers(s))),
+    case("busy_writers_to_the_target_are_a_warning", 2, |s| Box::pin(target_writers(s))).dropping(),
     case("busy_ten_inserts_a_second_into_the_target", 2, |s| Box::pin(steady_inserts(s))),
     case("busy_cleanup_names_a_read_only_replica", 2, |s| Box::pin(read_only_replica(s))),
     case("busy_plain_view_of_the_target", 2, |s| Box::pin(plain_view(s))),
@@ -237,6 +237,7 @@ async fn indirect_inserts(s: &mut Stage) -> Result<()> {
     Ok(())
 }
 
+/// They are waited for, unless the platform allows their rows to be dropped.
 // proves: N-3
 async fn target_writers(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
@@ -244,6 +245,8 @@ async fn target_writers(s: &mut Stage) -> Result<()> {
     begin_load(s, "INSERT INTO orders").await?;
     let warned =
         ["target: written by pending asynchronous insert async-1", "target: written by query load-1"];
+    plan_says(s, WAITING, &warned).await?;
+    s.platform(|cluster| cluster["spec"]["targetWrites"] = "Allow".into()).await?;
     plan_says(s, ADMISSIBLE, &warned).await?;
     // The warning must outlive the reconcile that found it.
     s.env.pause_before(StatementKind::Drop, 0)?;
@@ -262,10 +265,20 @@ async fn target_writers(s: &mut Stage) -> Result<()> {
     s.env.cluster.sql(0, "SYSTEM FLUSH ASYNC INSERT QUEUE").await.map(drop)
 }
 
+/// Ends only with an error. It begins after the first member's swap, so that no row reaches the old table.
+async fn keep_inserting(s: &Stage) -> Result<()> {
+    let swapped = format!("SELECT count() >= 5 FROM {}.orders", s.database);
+    until_true(s.env.cluster.member(0)?, &swapped).await?;
+    let mut pace = tokio::time::interval(Duration::from_millis(100));
+    loop {
+        pace.tick().await;
+        s.env.cluster.insert_on(0, &s.database, "orders", 1, 0).await?;
+    }
+}
+
 /// The second member fetches nothing, so the new table's queue is certain not to be empty when cleanup looks at it.
 // proves: N-4
 async fn steady_inserts(s: &mut Stage) -> Result<()> {
-    const TABLE_UUID_MISMATCH: i32 = 741;
     s.tables(true, 5).await?;
     on_second(s, &["SYSTEM STOP FETCHES {db}.orders__pub_1"]).await?;
     let (member, insert) =
@@ -275,23 +288,13 @@ async fn steady_inserts(s: &mut Stage) -> Result<()> {
         ready(Ok(async move { member.sql(&insert).await.map(drop) }))
     });
     s.env.rule(Rule::new(Fault::Around(hook)).kind(StatementKind::Exchange))?;
-    let writer = async {
-        let mut pace = tokio::time::interval(Duration::from_millis(100));
-        loop {
-            pace.tick().await;
-            match s.env.cluster.insert_on(0, &s.database, "orders", 1, 0).await {
-                Ok(()) | Err(Error::Sql { code: Some(TABLE_UUID_MISMATCH), .. }) => {}
-                Err(error) => return error,
-            }
-        }
-    };
     s.env.publish(&s.publication(5)).await?;
     tokio::select! {
-        error = writer => return Err(error),
+        failure = keep_inserting(s) => return failure,
         object = succeeded(s) => object?,
     };
     queued(s, "orders", "GET_PART").await?;
-    s.expect_executed(1, 1, 1).await
+    s.executed_one_swap().await
 }
 
 // proves: N-4

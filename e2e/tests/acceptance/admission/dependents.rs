@@ -17,10 +17,11 @@ use serde_json::{Value, json};
 pub const CASES: &[Case] = &[
     case("dependents_that_would_break_are_refused", 2, |s| Box::pin(would_break(s))).by_default(),
     case("dependents_merge_pattern_matches_the_retained_table", 2, |s| Box::pin(merge_pattern(s))),
-    case("dependents_dictionaries_follow_publications_and_rollbacks", 2, |s| Box::pin(dictionaries(s))),
+    case("dependents_dictionaries_follow_publications_and_rollbacks", 2, |s| Box::pin(dictionaries(s)))
+        .dropping(),
     case("dependents_row_policy_and_the_retained_table", 2, |s| Box::pin(row_policy(s))),
     case("dependents_view_of_a_table_that_is_being_written", 2, |s| Box::pin(racing_inserts(s))),
-    case("drop_limit_stops_only_the_drop_of_a_table", 2, |s| Box::pin(table_limit(s))),
+    case("drop_limit_stops_only_the_drop_of_a_table", 2, |s| Box::pin(table_limit(s))).dropping(),
     case("drop_limit_stops_only_the_drop_of_a_partition", 2, |s| Box::pin(partition_limit(s))),
 ];
 
@@ -62,6 +63,10 @@ async fn accept_everything(s: &mut Stage) -> Result<()> {
 
 fn kept(publication: Publication) -> Publication {
     publication.with(json!({"retain": {"seconds": 3600}}))
+}
+
+fn despite_views(publication: Publication) -> Publication {
+    publication.with(json!({"accept": ["StaleViews"]}))
 }
 
 /// A further publication of the target.
@@ -122,7 +127,8 @@ async fn would_break(s: &mut Stage) -> Result<()> {
         ],
     )
     .await?;
-    let said = command(s, &["plan", "-f", "-"], &s.publication(5).manifest().to_string(), 1).await?;
+    let publication = despite_views(s.publication(5));
+    let said = command(s, &["plan", "-f", "-"], &publication.manifest().to_string(), 1).await?;
     let broken = [
         "reads reads",
         "writes writes to",
@@ -141,7 +147,7 @@ async fn would_break(s: &mut Stage) -> Result<()> {
         )?;
     }
     expect("the filter's value is shown", &said.contains("hush"), &false)?;
-    s.env.publish(&s.publication(5)).await?;
+    s.env.publish(&publication).await?;
     s.status("Blocked", |o| {
         o["status"]["outcome"] == "Blocked" && o["status"]["error"]["code"] == "DEPENDENTS_PRESENT"
     })
@@ -206,9 +212,7 @@ async fn merge_pattern(s: &mut Stage) -> Result<()> {
 
 // proves: N-9
 async fn dictionaries(s: &mut Stage) -> Result<()> {
-    for (table, rows) in
-        [(TARGET, 3), (CANDIDATE, 4), ("orders__pub_2", 5), ("orders__part_3", 6), ("orders__pub_4", 7)]
-    {
+    for (table, rows) in [(TARGET, 3), (CANDIDATE, 4), ("orders__pub_2", 5), ("orders__part_3", 6)] {
         partitioned(s, table, rows, rows * 100).await?;
     }
     accept_everything(s).await?;
@@ -267,6 +271,7 @@ async fn dictionaries(s: &mut Stage) -> Result<()> {
     have(s, 6).await?;
     roll_back(s, &target).await?;
     have(s, 4).await?;
+    partitioned(s, "orders__pub_4", 7, 700).await?;
     let mut set = manifests::set(&s.database, &[another(s, "orders__pub_4", 7)]);
     set["spec"]["retain"] = json!({"seconds": 3600});
     s.env.apply(&set).await?;
@@ -352,7 +357,7 @@ async fn racing_inserts(s: &mut Stage) -> Result<()> {
         Ok::<_, publication_e2e::Error>(())
     };
     insert().await?;
-    s.env.publish(&s.publication(5)).await?;
+    s.env.publish(&despite_views(s.publication(5)).with(json!({"discardWrites": true}))).await?;
     eventually(SOON, "waiting for the writer", || async {
         insert().await?;
         let status = s.env.publication(SPACE, &s.name()).await?["status"].to_string();

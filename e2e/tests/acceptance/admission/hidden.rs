@@ -38,7 +38,6 @@ async fn row_policy(s: &mut Stage) -> Result<()> {
 /// the candidate was created, while the replication log is the real one.
 // proves: X-6
 async fn late_commit(s: &mut Stage) -> Result<()> {
-    s.platform(|cluster| cluster["spec"]["targetWrites"] = "Refuse".into()).await?;
     let nodes =
         Overlay::table("system.zookeeper", "*, czxid, pzxid, ctime, cversion, numChildren, dataLength");
     s.env.overlay(&nodes.change("endsWith(path, '/block_numbers')", &[("pzxid", "czxid")]));

@@ -38,6 +38,7 @@ async fn only_partitions(s: &mut Stage) -> Result<()> {
         |object: &Value| object["status"]["outcome"].is_string().then(|| object["status"].clone());
 
     loaded(".inner.old").await?;
+    s.next_second().await?;
     for (name, target) in [("by-uuid", inner.as_str()), ("by-name", ".inner.old")] {
         let candidate = format!("{target}__pub_1");
         loaded(&candidate).await?;

@@ -21,7 +21,7 @@ use crate::looks::{CANDIDATE, TARGET, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::cluster::{ClusterSpec, OTHER_CLUSTER, PUBLISHER};
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition};
 use publication_e2e::proxy::Overlay;
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
@@ -114,9 +114,9 @@ impl Stage {
     }
 
     /// Refused with this code, in words that name all of this; and nothing was written, however often it is looked at.
-    async fn refused(&self, code: &str, named: &[&str]) -> Result<()> {
+    async fn refused(&self, publication: &Publication, code: &str, named: &[&str]) -> Result<()> {
         let before = (self.env.slots().await?, self.env.ddl_entries().await?.len());
-        self.env.publish(&self.publication(5)).await?;
+        self.env.publish(publication).await?;
         let object = self.blocked(code).await?;
         let message = text(&object["status"]["error"]["message"]);
         for name in named {
@@ -139,15 +139,15 @@ async fn refusals(s: &mut Stage, refusals: &[Refusal]) -> Result<()> {
     for (at, refusal) in refusals.iter().enumerate() {
         s.fresh_database().await?;
         s.env.cluster.create_database(&format!("{}x", s.database)).await?;
-        if refusal.candidate {
-            s.env.cluster.table_with_rows(&s.database, CANDIDATE, 5, 100).await?;
-        }
         if refusal.target {
             s.env.cluster.table_with_rows(&s.database, TARGET, 3, 0).await?;
         }
+        if refusal.candidate {
+            s.env.cluster.table_with_rows(&s.database, CANDIDATE, 5, 100).await?;
+        }
         let spec = s.env.cluster.spec.clone();
         let found = match s.arrange(refusal.obstacle).await {
-            Ok(()) => s.refused(refusal.code, refusal.named).await,
+            Ok(()) => s.refused(&s.publication(5), refusal.code, refusal.named).await,
             Err(error) => Err(error),
         };
         // First the object: without the obstacle it would publish.
@@ -170,7 +170,8 @@ async fn accepted_dependents(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     s.arrange(MV).await?;
     s.arrange(POLICY).await?;
-    s.refused("DEPENDENTS_PRESENT", &["orders"]).await?;
+    let publication = s.publication(5).with(json!({"accept": ["StaleViews"]}));
+    s.refused(&publication, "DEPENDENTS_PRESENT", &["orders"]).await?;
     let accepted =
         |kinds: Value| move |cluster: &mut Value| cluster["spec"]["accept"] = json!({"dependents": kinds});
     // One of two kinds is not enough.
@@ -182,7 +183,7 @@ async fn accepted_dependents(s: &mut Stage) -> Result<()> {
     expect("EXCHANGE entries in Keeper", &s.entries("EXCHANGE").await?, &0)?;
     s.platform(accepted(json!(["MaterializedView", "RowPolicy"]))).await?;
     let object = s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     let admitted = condition(&object, "Admitted").cloned().unwrap_or_default();
     expect("reason of Admitted", &text(&admitted["reason"]), &"AdmittedWithWarnings")?;
     for said in ["orders_mv reads orders", "row policy tenant"] {
@@ -199,8 +200,8 @@ async fn refused_by_the_server(s: &mut Stage) -> Result<()> {
                       SOURCE(CLICKHOUSE(DB '{db}' TABLE 'orders__pub_1')) LAYOUT(FLAT()) LIFETIME(0)";
     s.run(0, &[dictionary]).await?;
     s.platform(|cluster| cluster["spec"]["accept"] = json!({"dependents": ["Dictionary"]})).await?;
-    s.refused("DEPENDENTS_PRESENT", &["dictionary {db}.lookup reads orders__pub_1", "630", "replica 1"])
-        .await?;
+    let named = ["dictionary {db}.lookup reads orders__pub_1", "630", "replica 1"];
+    s.refused(&s.publication(5), "DEPENDENTS_PRESENT", &named).await?;
     // It is right about the server: a rename under a dictionary is refused.
     let rename = format!("RENAME TABLE {0}.{CANDIDATE} TO {0}.moved", s.database);
     match s.env.cluster.sql(0, &rename).await {

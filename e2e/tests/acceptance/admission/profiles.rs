@@ -11,7 +11,7 @@ use publication_e2e::manifests::{CLUSTER_OBJECT, CONTROL_DATABASE, PLATFORM};
 
 pub const CASES: &[Case] = &[
     case("profile_that_forbids_ddl", 2, |s| Box::pin(forbids_ddl(s))),
-    case("profile_that_changes_query_results", 2, |s| Box::pin(changes_results(s))),
+    case("profile_that_changes_query_results", 2, |s| Box::pin(changes_results(s))).dropping(),
     case("profile_with_four_concurrent_queries", 2, |s| Box::pin(four_queries(s))),
     case("profile_grant_inside_a_revoke", 2, |s| Box::pin(grant_inside_a_revoke(s))),
     case("profile_grants_on_prefixes", 2, |s| Box::pin(grants_on_prefixes(s))),

@@ -66,8 +66,7 @@ impl Certifier {
     async fn new(s: &mut Stage, change: impl FnOnce(&mut Value)) -> Result<Self> {
         s.allow_rebuilds(|cluster| {
             cluster["spec"]["accept"]["dependents"] = json!(["View", "MaterializedView", "Dictionary"]);
-            cluster["spec"]["targetWrites"] = json!("Refuse");
-            cluster["spec"]["staleCandidates"] = json!("Refuse");
+
             change(cluster);
         })
         .await?;

@@ -14,7 +14,7 @@ pub async fn everything(s: &mut Stage, skipped: &[&str]) -> Result<()> {
     let certifier = Certifier::new(s, |_| {}).await?;
     let report = certifier.run(s, &[], 0).await?;
     expect("what is skipped", &with_result(&report, "Skipped").as_slice(), &skipped)?;
-    expect("how many have passed", &with_result(&report, "Passed").len(), &(15 - skipped.len()))?;
+    expect("how many have passed", &with_result(&report, "Passed").len(), &(17 - skipped.len()))?;
     certifier.has_left_nothing(s).await?;
     // 24.8 does not list the table of an INSERT INTO FUNCTION in the log's column `tables`.
     for member in &s.env.cluster.members {
@@ -66,9 +66,13 @@ pub async fn report(s: &mut Stage) -> Result<()> {
 }
 
 pub async fn not_set_up(s: &mut Stage) -> Result<()> {
-    s.platform(|cluster| cluster["spec"]["accept"]["dependents"] = json!([])).await?;
+    s.platform(|cluster| {
+        cluster["spec"]["accept"]["dependents"] = json!([]);
+        cluster["spec"]["targetWrites"] = json!("Allow");
+    })
+    .await?;
     let certifier = Certifier::bare(s).await?;
-    let only = "first,partitions,materialized-view,dictionary,later-write,rebuild";
+    let only = "first,partitions,materialized-view,dictionary,later-write,racing-write,rebuild";
     let report = certifier.run(s, &["--only", only], 0).await?;
     expect("what has passed", &with_result(&report, "Passed"), &vec!["first"])?;
     for (feature, reason) in [
@@ -76,6 +80,7 @@ pub async fn not_set_up(s: &mut Stage) -> Result<()> {
         ("materialized-view", "accept.dependents"),
         ("dictionary", "DROP DICTIONARY"),
         ("later-write", "targetWrites"),
+        ("racing-write", "targetWrites"),
         ("rebuild", "rebuildUser"),
     ] {
         says(&report, feature, reason)?;

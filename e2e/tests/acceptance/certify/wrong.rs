@@ -67,7 +67,8 @@ fn after_the_exchange(s: &Stage, more: fn(&str, &str) -> String) -> Result<()> {
 
 pub async fn partitions(s: &mut Stage) -> Result<()> {
     let ignored = Arc::new(Rewrite(|it| {
-        (it.kind == StatementKind::Alter && it.text.contains("REPLACE PARTITION")).then(|| NOTHING.to_owned())
+        (it.kind == StatementKind::Alter && it.text.contains("_partitions` REPLACE PARTITION"))
+            .then(|| NOTHING.to_owned())
     }));
     s.env.proxies[1].rewrite_with(&ignored);
     says(&is_caught(s, "partitions", &[1]).await?, "partitions", "40 missing")

@@ -58,7 +58,8 @@ async fn by_the_right_person(s: &mut Stage) -> Result<()> {
     let before = s.generations().await?;
     let (author, approver) =
         (person(s, "publication-author").await?, person(s, "publication-approver").await?);
-    let spec = json!({"approval": "None", "checks": [{"name": "key", "unique": ["id"]}]});
+    let spec =
+        json!({"approval": "None", "discardWrites": true, "checks": [{"name": "key", "unique": ["id"]}]});
     s.env.publish(&s.publication(5).with(spec)).await?;
     let first = next_digest(s, "").await?;
     let approve = async |who: &PathBuf, more: &[&str], code: i32| {
@@ -149,7 +150,7 @@ async fn holds_up_nobody(s: &mut Stage) -> Result<()> {
     expect_results(&done["status"]["checks"], &["size Passed 0"])?;
     expect("approvalDigest", &done["status"]["approvalDigest"], &Value::Null)?;
     expect("rows", &s.env.cluster.counts(&s.database, "orders").await?, &vec![4, 4])?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     s.env.control_plane.delete(Kind::Approval, SPACE, &s.name()).await
 }
 

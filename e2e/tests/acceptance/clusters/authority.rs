@@ -21,7 +21,7 @@ pub const CASES: &[Case] = &[
     case("authority_foreign_facade_on_one_member", 2, |s| Box::pin(foreign_facade(s)))
         .by_default()
         .on_foreign_servers(),
-    case("authority_stale_read_dispatches_nothing", 2, |s| Box::pin(stale_read(s))),
+    case("authority_stale_read_dispatches_nothing", 2, |s| Box::pin(stale_read(s))).dropping(),
     case("authority_binding_is_read_at_each_admission", 2, |s| Box::pin(bound_elsewhere(s))),
     case("authority_binding_of_format_1_is_upgraded", 2, |s| Box::pin(binding_upgraded(s))),
     case("authority_restored_from_an_older_state", 2, |s| Box::pin(restored_older(s))),
@@ -209,7 +209,7 @@ async fn prepared_and_stale(s: &Stage) -> Result<String> {
     s.env.wait_for(Kind::Publication, SPACE, name, SOON * 2, what, blocked).await?;
     expect("phase in Keeper", &s.slot().await?.phase.as_str(), &"PREPARED")?;
     expect("dispatching CAS requests", &s.cas_requests("DISPATCHING").len(), &1)?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     Ok(second.name)
 }
 

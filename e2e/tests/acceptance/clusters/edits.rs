@@ -44,7 +44,7 @@ async fn goes_through(s: &mut Stage) -> Result<()> {
     s.exchange_ends().await?;
     s.env.wait_outcome(crate::stage::SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     expect("EXCHANGE requests", &s.requests(StatementKind::Exchange).len(), &1)?;
     check_one_shot(&s.env.records())
 }

@@ -17,12 +17,12 @@ use serde_json::{Value, json};
 
 pub const CASES: &[Case] = &[
     case("replicas_are_followed", 2, |s| Box::pin(replicas(s))).by_default(),
-    case("shards_are_followed", UNEVEN, |s| Box::pin(shards(s))),
+    case("shards_are_followed", UNEVEN, |s| Box::pin(shards(s))).dropping(),
     case("servers_join_after_the_load", UNEVEN, |s| Box::pin(after_the_load(s))),
     case("outdated_replica_is_followed", 2, |s| Box::pin(outdated(s))),
     case("renamed_hosts_are_followed", 2, |s| Box::pin(renamed_hosts(s))),
     case("strangers_are_not_followed", 2, |s| Box::pin(strangers(s))),
-    case("copied_retired_table_is_dropped", 2, |s| Box::pin(copied_retired_table(s))),
+    case("copied_retired_table_is_dropped", 2, |s| Box::pin(copied_retired_table(s))).dropping(),
 ];
 
 pub async fn follow(s: &mut Stage) -> Result<Discovered> {
@@ -144,6 +144,10 @@ async fn replicas(s: &mut Stage) -> Result<()> {
     s.env.cluster.replace_disk(1).await?;
     let dropped = || async { s.run_sql("drop-replica", 0).await.map(Seen::Done) };
     eventually(SOON, "the old server's Keeper session has expired", dropped).await?;
+    let tables =
+        format!("SELECT name FROM system.tables WHERE database = '{}' AND name != 'orders'", s.database);
+    let oldest = s.env.cluster.sql(0, &tables).await?;
+    expect("retained tables", &oldest.lines().count(), &1)?;
 
     // An empty server joins. Its installer copies neither the waiting candidate nor the retained table.
     let third = build(s, 3, &[&[0]]).await?;
@@ -154,10 +158,6 @@ async fn replicas(s: &mut Stage) -> Result<()> {
     is_live(s, &third, 3, &[&[0, 1]]).await?;
 
     // The fifth retained table pushes out the one that the new server lacks.
-    let tables =
-        format!("SELECT name FROM system.tables WHERE database = '{}' AND name != 'orders'", s.database);
-    let oldest = s.env.cluster.sql(0, &tables).await?;
-    expect("retained tables", &oldest.lines().count(), &1)?;
     for n in 4..=7 {
         publish(s, n, &[&[0, 1]], json!({"retain": {"seconds": 3600}})).await?;
     }
@@ -167,8 +167,8 @@ async fn replicas(s: &mut Stage) -> Result<()> {
     })
     .await?;
 
-    // A volume is lost.
-    let eighth = build(s, 8, &[&[0, 1]]).await?;
+    // A volume is lost. Four tables are retained on purpose, which leaves no room for one by default.
+    let eighth = build(s, 8, &[&[0, 1]]).await?.with(json!({"retain": {"seconds": 0}}));
     s.env.cluster.replace_disk(1).await?;
     s.env.publish(&eighth).await?;
     cluster.install(&s.env, &[]).await?;

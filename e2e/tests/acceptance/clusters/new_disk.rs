@@ -81,5 +81,5 @@ async fn disk_replaced(s: &mut Stage) -> Result<()> {
     s.env.publish(&s.publication(5)).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }

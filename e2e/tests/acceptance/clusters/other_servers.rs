@@ -162,5 +162,5 @@ async fn renamed(s: &mut Stage) -> Result<()> {
     expect_rows(s, 3, &[4]).await?;
     // This candidate is created under the new name.
     publish(s, 5, json!({})).await?;
-    expect_rows(s, 5, &[4]).await
+    expect_rows(s, 5, &[3, 4]).await
 }

@@ -257,8 +257,8 @@ async fn new_keeper(s: &mut Stage) -> Result<()> {
     s.examined().await?;
     s.env.wait_cluster_ready(SOON).await?;
 
-    for (setting, rule) in [("targetWrites", "X-6"), ("staleCandidates", "X-5")] {
-        s.platform(|cluster| cluster["spec"][setting] = "Refuse".into()).await?;
+    for (allowed, rule) in [("staleCandidates", "X-6"), ("targetWrites", "X-5")] {
+        s.platform(|cluster| cluster["spec"][allowed] = "Allow".into()).await?;
         let is_judged =
             |o: &Value| o["status"]["outcome"] == "Succeeded" || o["status"]["error"]["rule"] == rule;
         let status = s.nudged_until("a judgement", SOON, is_judged).await?["status"].take();
@@ -268,8 +268,7 @@ async fn new_keeper(s: &mut Stage) -> Result<()> {
         says(text(&status["error"]["message"]), "build a new candidate")?;
     }
 
-    let both = json!({"spec": {"targetWrites": "Refuse", "staleCandidates": "Refuse"}});
-    s.platform(|cluster| publication_e2e::manifests::merge(cluster, &both)).await?;
+    s.platform(|_| {}).await?;
     publish(s, 7, json!({})).await?;
     expect("rows of the target", &s.env.cluster.counts(&s.database, TARGET).await?, &vec![7, 7])
 }

@@ -15,7 +15,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
 pub const CASES: &[Case] = &[
-    case("plan_admissible_and_what_then_runs", 2, |s| Box::pin(admissible(s))),
+    case("plan_admissible_and_what_then_runs", 2, |s| Box::pin(admissible(s))).dropping(),
     case("plan_absent_target", 2, |s| Box::pin(absent_target(s))),
     case("plan_candidate_missing_on_a_member", 2, |s| Box::pin(candidate_missing(s))),
     case("plan_dependents_beside_a_wrong_count", 2, |s| Box::pin(dependents(s))),
@@ -24,7 +24,7 @@ pub const CASES: &[Case] = &[
     case("plan_slot_held", 2, |s| Box::pin(slot_held(s))),
     case("plan_bad_manifest", 2, |s| Box::pin(bad_manifest(s))),
     case("plan_by_someone_who_may_not", 2, |s| Box::pin(may_not(s))),
-    case("status_follows_to_the_end", 2, |s| Box::pin(status(s))),
+    case("status_follows_to_the_end", 2, |s| Box::pin(status(s))).dropping(),
     case("inspect_and_decide_by_a_program", 2, |s| Box::pin(by_a_program(s))),
     case("explain_offline", 2, |s| Box::pin(explain(s))),
 ];

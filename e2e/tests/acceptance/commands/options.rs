@@ -45,8 +45,8 @@ async fn cluster_of_a_set(s: &mut Stage) -> Result<()> {
 
 async fn resumed_rollback(s: &mut Stage) -> Result<()> {
     s.merge_tree("orders", "id UInt64, note String", "", "ORDER BY id").await?;
-    s.merge_tree("orders__pub_1", "id UInt64", "", "ORDER BY id").await?;
     s.on_first("INSERT INTO {db}.orders VALUES (1, 'old')").await?;
+    s.merge_tree("orders__pub_1", "id UInt64", "", "ORDER BY id").await?;
     s.on_first("INSERT INTO {db}.orders__pub_1 VALUES (2)").await?;
     s.create("TABLE", "orders_all", "(id UInt64) ENGINE = Distributed('main', '{db}', 'orders', id)").await?;
     let server = s.env.cluster.member(0)?;

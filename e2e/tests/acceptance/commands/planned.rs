@@ -68,6 +68,8 @@ async fn compare(s: &Stage, manifest: Value, steps: &[&str]) -> Result<Value> {
     };
     let mut records = s.env.records().split_off(before);
     records.retain(|record| matches!(record.statement.kind, Alter | Create | Drop | Exchange | Rename));
+    // The delay of the inserts is set and taken away once for each try (T-6).
+    records.retain(|record| !record.statement.text.contains("parts_to_delay_insert"));
     let mut all_steps = Vec::new();
     for table in plan["tables"].as_array().unwrap_or(&vec![plan.clone()]) {
         let statements = table["statements"].as_array().context("statements")?;
@@ -78,11 +80,8 @@ async fn compare(s: &Stage, manifest: Value, steps: &[&str]) -> Result<Value> {
         let mut sent: Vec<String> = own.map(|sql| comparable(sql)).collect();
         // A statement without ON CLUSTER goes to each replica, or to one of each shard.
         sent.dedup();
-        if steps.contains(&TWIN)
-            && manifest["spec"]["retain"].is_null()
-            && manifest["spec"]["restore"].is_null()
-        {
-            // Nobody asked to keep the twin, so its expiry may have begun. That is another operation.
+        if steps.contains(&TWIN) && manifest["spec"]["retain"]["seconds"] == 0 {
+            // The twin is not kept, so its expiry may have begun. That is another operation.
             sent.truncate(planned.len());
         }
         expect(&format!("statements of {name} for {target}"), &sent, &planned)?;
@@ -100,12 +99,17 @@ fn undoing(earlier: &Publication, operation: &Value, infix: &str) -> Value {
 const TWIN: &str = "retain retain retain";
 const CLEANUP: &str = "retire drop";
 
+fn retain(seconds: u64) -> Value {
+    json!({"retain": {"seconds": seconds}})
+}
+
+/// What is kept by default is restored next. Any other publication would make it expire, with statements of its own.
 async fn whole_tables(s: &Stage) -> Result<()> {
     compare(s, load(s, "orders", "pub", "first", 2).await?.manifest(), &["publish"]).await?;
     let checked = json!({"checks": [{"name": "filled", "notNull": ["value"]}]});
-    compare(s, load(s, "orders", "pub", "plain", 2).await?.with(checked).manifest(), &["publish", CLEANUP])
-        .await?;
-    let kept = load(s, "orders", "pub", "kept", 2).await?.with(json!({"retain": {"seconds": 3600}}));
+    let dropping = load(s, "orders", "pub", "plain", 2).await?.with(checked).with(retain(0));
+    compare(s, dropping.manifest(), &["publish", CLEANUP]).await?;
+    let kept = load(s, "orders", "pub", "kept", 2).await?;
     let operation = compare(s, kept.manifest(), &["publish", "retire"]).await?;
     compare(s, undoing(&kept, &operation, "pub"), &["restore", "publish", "retire"]).await.map(drop)
 }
@@ -116,8 +120,9 @@ async fn partitions(s: &Stage, batches: &str) -> Result<()> {
     // There, 24.8 fails a statement after its first partition.
     let is_limited = s.lane == Lane::V24_8 && s.replicated && s.env.cluster.shards().len() > 1;
     let (many, some) = if is_limited { (1, 1) } else { (PARTITIONS, 2) };
-    compare(s, load(s, "orders", "part", "many", many).await?.manifest(), &[batches, CLEANUP]).await?;
-    let kept = load(s, "orders", "part", "some", some).await?.with(json!({"retain": {"seconds": 3600}}));
+    let in_batches = load(s, "orders", "part", "many", many).await?.with(retain(3600));
+    compare(s, in_batches.manifest(), &[TWIN, batches, CLEANUP]).await?;
+    let kept = load(s, "orders", "part", "some", some).await?;
     let operation = compare(s, kept.manifest(), &[TWIN, "publish", CLEANUP]).await?;
     compare(s, undoing(&kept, &operation, "part"), &["restore", TWIN, "publish", CLEANUP]).await.map(drop)
 }
@@ -126,13 +131,18 @@ async fn partitions(s: &Stage, batches: &str) -> Result<()> {
 async fn every_feature(s: &mut Stage) -> Result<()> {
     whole_tables(s).await?;
     partitions(s, "publish publish").await?;
-    // In a set, partitions get a twin without `retain`. A reference makes a set of a publication.
+    // Partitions get a twin even if nothing is retained, alone or in a set. A reference makes a set of a publication.
+    compare(s, load(s, "stock", "pub", "stock", 2).await?.manifest(), &["publish"]).await?;
+    let alone = load(s, "stock", "part", "alone", 2).await?.with(retain(0));
+    compare(s, alone.manifest(), &[TWIN, "publish", CLEANUP]).await?;
     compare(s, load(s, "items", "pub", "items", 2).await?.manifest(), &["publish"]).await?;
     let tables = [load(s, "items", "part", "set", 2).await?, load(s, "users", "pub", "set", 2).await?];
-    compare(s, manifests::set(&s.database, &tables), &[TWIN, "publish", CLEANUP, "publish"]).await?;
+    let mut set = manifests::set(&s.database, &tables);
+    manifests::merge(&mut set["spec"], &retain(0));
+    compare(s, set, &[TWIN, "publish", CLEANUP, "publish"]).await?;
     let reference = json!({"references": [{"name": "user", "columns": ["id"], "table": "users", "referencedColumns": ["id"]}]});
     compare(s, load(s, "visits", "pub", "visits", 2).await?.manifest(), &["publish"]).await?;
-    let child = load(s, "visits", "part", "child", 2).await?.with(reference);
+    let child = load(s, "visits", "part", "child", 2).await?.with(reference).with(retain(0));
     compare(s, child.manifest(), &[TWIN, "publish", CLEANUP]).await.map(drop)
 }
 

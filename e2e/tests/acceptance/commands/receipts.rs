@@ -15,7 +15,7 @@ use publication_operator::receipts::list_name;
 use serde_json::{Value, json};
 
 pub const CASES: &[Case] = &[
-    case("receipt_of_a_publication", 2, |s| Box::pin(of_a_publication(s))).by_default(),
+    case("receipt_of_a_publication", 2, |s| Box::pin(of_a_publication(s))).by_default().dropping(),
     case("receipt_of_a_verdict", 2, |s| Box::pin(of_a_verdict(s))),
     case("receipts_are_bounded", 2, |s| Box::pin(bounded(s))),
 ];

@@ -159,12 +159,11 @@ impl Site {
         s.env.apply(&manifest).await?;
         s.env.wait_outcome(SPACE, &self.name, "Succeeded", SOON).await?;
         expect("rows by member", &cluster.counts(database, TARGET).await?, &vec![5; cluster.members.len()])?;
+        let status = s.env.publication(SPACE, &self.name).await?["status"].take();
+        let wanted = format!("{TARGET}\n{}", looks::text(&status["retained"][0]["table"]));
         for member in &cluster.members {
-            expect(
-                "tables left",
-                &member.sql(&format!("SHOW TABLES FROM {database}")).await?.trim(),
-                &TARGET,
-            )?;
+            let left = member.sql(&format!("SHOW TABLES FROM {database}")).await?;
+            expect("tables left", &left.trim(), &wanted.as_str())?;
         }
         self.remove(s).await
     }

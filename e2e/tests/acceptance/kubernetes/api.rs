@@ -22,8 +22,8 @@ use std::path::PathBuf;
 
 pub const CASES: &[Case] = &[
     case("manifests_good_and_bad", 2, |s| Box::pin(manifests_good_and_bad(s))).by_default(),
-    case("api_budget_and_idle_objects", 2, |s| Box::pin(api_budget_and_idle_objects(s))),
-    case("columns_and_conditions", 2, |s| Box::pin(columns_and_conditions(s))),
+    case("api_budget_and_idle_objects", 2, |s| Box::pin(api_budget_and_idle_objects(s))).dropping(),
+    case("columns_and_conditions", 2, |s| Box::pin(columns_and_conditions(s))).dropping(),
     case("rights_of_the_operator", 2, |s| Box::pin(rights_of_the_operator(s))),
     case("kind_manifests_are_accepted", 2, |s| Box::pin(kind_manifests(s))),
 ];

@@ -110,7 +110,7 @@ async fn what_the_platform_opened(s: &mut Stage) -> Result<()> {
         author.create(s, &object(author, "own", database)).await?;
         s.env.wait_outcome(&author.space, "own", "Succeeded", SOON).await?;
         s.published(5).await?;
-        s.expect_entries(1, 1, 1).await?;
+        s.queued_one_swap().await?;
     }
     expect("nobody called the author's server", &elsewhere.accept().is_err(), &true)?;
     let calls = s.env.control_plane.api_calls()?;

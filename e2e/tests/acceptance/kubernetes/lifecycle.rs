@@ -19,10 +19,12 @@ pub const CASES: &[Case] = &[
     case("deleted_while_in_flight", 2, |s| Box::pin(deleted_while_in_flight(s))).by_default(),
     case("deleted_while_fail_closed", 2, |s| Box::pin(deleted_while_fail_closed(s))),
     case("secret_rotated_under_way", 2, |s| Box::pin(secret_rotated_under_way(s))),
-    case("same_invocation_again", 2, |s| Box::pin(same_invocation_again(s))).on_foreign_servers(),
+    case("same_invocation_again", 2, |s| Box::pin(same_invocation_again(s))).on_foreign_servers().dropping(),
     case("superseded", 2, |s| Box::pin(superseded(s))),
     case("candidate_name_spent", 2, |s| Box::pin(candidate_name_spent(s))),
-    case("ten_publications_in_a_row", 2, |s| Box::pin(ten_publications_in_a_row(s))).on_foreign_servers(),
+    case("ten_publications_in_a_row", 2, |s| Box::pin(ten_publications_in_a_row(s)))
+        .on_foreign_servers()
+        .dropping(),
     case("access_taken_away_when_prepared", 2, |s| Box::pin(access_taken_away_when_prepared(s))),
     case("suspended_cluster", 2, |s| Box::pin(suspended_cluster(s))),
     case("suspended_under_way", 2, |s| Box::pin(suspended_under_way(s))),
@@ -140,7 +142,7 @@ async fn deleted_and_unreachable(s: &mut Stage) -> Result<()> {
     s.env.publish(&next).await?;
     s.env.wait_outcome(SPACE, &next.name, "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }
 
 // proves: F-2, F-3, K30
@@ -154,7 +156,7 @@ async fn deleted_while_in_flight(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(1)?.ddl_resume().await?;
     s.gone().await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     expect("phase", &s.slot().await?.phase.as_str(), &"COMPLETED")
 }
 
@@ -186,7 +188,7 @@ async fn secret_rotated_under_way(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(1)?.ddl_resume().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     expect("EXCHANGE statements sent", &s.requests(StatementKind::Exchange).len(), &1)
 }
 
@@ -250,7 +252,7 @@ async fn superseded(s: &mut Stage) -> Result<()> {
     let message = text(&failed["status"]["error"]["message"]);
     expect(message, &message.starts_with("a newer object has published to this target (operation "), &true)?;
     expect("the slot", &s.slot().await?, &slot)?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }
 
 // proves: B-7
@@ -325,7 +327,7 @@ async fn suspended_under_way(s: &mut Stage) -> Result<()> {
     s.expect_entries(0, 0, 0).await?;
     s.platform(|_| ()).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }
 
 /// PREPARED, and nobody answers when the deadline is over: it fails at once, and the slot is freed when it can be.

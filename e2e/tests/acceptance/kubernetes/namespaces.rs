@@ -20,8 +20,8 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 pub const CASES: &[Case] = &[
-    case("namespace_goes_at_every_statement", 2, |s| Box::pin(at_every_statement(s))),
-    case("namespace_goes_at_every_standstill", 2, |s| Box::pin(at_every_standstill(s))),
+    case("namespace_goes_at_every_statement", 2, |s| Box::pin(at_every_statement(s))).dropping(),
+    case("namespace_goes_at_every_standstill", 2, |s| Box::pin(at_every_standstill(s))).dropping(),
     case("namespace_goes_before_a_new_operator", 2, |s| Box::pin(before_a_new_operator(s))),
 ];
 
@@ -107,7 +107,7 @@ impl Stage {
     async fn carried_through(&self) -> Result<()> {
         slot_is(self, "COMPLETED").await?;
         self.published(5).await?;
-        self.expect_entries(1, 1, 1).await
+        self.queued_one_swap().await
     }
 
     /// The same tables, published by somebody else afterwards.
@@ -238,7 +238,7 @@ async fn drop_failed(s: &mut Stage) -> Result<()> {
     let blocked = |o: &Value| (o["status"]["error"]["code"] == "CLEANUP_BLOCKED").then_some(());
     s.in_space(&space, "CLEANUP_BLOCKED", blocked).await?;
     s.stays_blocked(&space, "CLEANUP_BLOCKED").await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     s.touched(&space).await?;
     s.namespace_gone(&space).await?;
     slot_is(s, "COMPLETED").await?;

@@ -19,7 +19,7 @@ pub const CASES: &[Case] = &[
     case("stale_candidates_are_refused", 2, |s| Box::pin(stale(s))),
     case("rebuilt_from_git", 2, |s| Box::pin(from_git(s))),
     case("rebuilt_in_the_middle_of_a_swap", 2, |s| Box::pin(half_way(s))),
-    case("restored_retained_table_is_reported", 2, |s| Box::pin(restored(s))),
+    case("restored_retained_table_is_reported", 2, |s| Box::pin(restored(s))).dropping(),
     case("restored_table_that_is_pushed_out_is_reported", 2, |s| Box::pin(pushed_out(s))),
 ];
 
@@ -60,7 +60,6 @@ async fn refused(s: &Stage, publication: &Publication) -> Result<()> {
 
 // proves: X-5
 async fn stale(s: &mut Stage) -> Result<()> {
-    s.platform(|cluster| cluster["spec"]["staleCandidates"] = "Refuse".into()).await?;
     let (cluster, database, old) = (&s.env.cluster, &s.database, named(s, "old", 4));
     cluster.table_with_rows(database, TARGET, 3, 0).await?;
     cluster.table_with_rows(database, &old.candidate, 4, 0).await?;

@@ -9,7 +9,7 @@ use publication_e2e::manifests::{CLUSTER_OBJECT, Publication, condition};
 use serde_json::{Value, json};
 
 pub const CASES: &[Case] = &[
-    case("finished_objects_expire", 2, |s| Box::pin(finished_objects_expire(s))),
+    case("finished_objects_expire", 2, |s| Box::pin(finished_objects_expire(s))).dropping(),
     case("used_cluster_is_not_deleted", 2, |s| Box::pin(used_cluster_is_not_deleted(s))),
 ];
 
@@ -92,5 +92,5 @@ async fn used_cluster_is_not_deleted(s: &mut Stage) -> Result<()> {
     s.env.wait_outcome(&space, "first", "Succeeded", SOON).await?;
     s.env.control_plane.wait_gone(Kind::Cluster, &space, CLUSTER_OBJECT, SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }

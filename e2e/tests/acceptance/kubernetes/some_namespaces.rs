@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 pub const CASES: &[Case] = &[
-    case("some_namespaces_only", 2, |s| Box::pin(some_namespaces_only(s))),
+    case("some_namespaces_only", 2, |s| Box::pin(some_namespaces_only(s))).dropping(),
     case("watched_namespace_deleted_too_early", 2, |s| Box::pin(deleted_too_early(s))),
 ];
 

@@ -7,19 +7,20 @@ use futures::StreamExt;
 use publication_e2e::error::Context;
 use publication_e2e::evidence::{check_one_shot, dispatches};
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition};
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition, merge};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Record, Rule, StatementKind};
 use publication_e2e::{Environment, Error, Options, Result};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 pub const CASES: &[Case] = &[
     case("two_operators_one_object", 2, |s| Box::pin(two_operators_one_object(s)))
         .by_default()
-        .on_foreign_servers(),
+        .on_foreign_servers()
+        .dropping(),
     case("two_operators_meet_at_the_cas", 2, |s| Box::pin(two_operators_meet_at_the_cas(s))),
-    case("two_operators_two_objects", 2, |s| Box::pin(two_operators_two_objects(s))),
+    case("two_operators_two_objects", 2, |s| Box::pin(two_operators_two_objects(s))).dropping(),
     case("two_operators_bootstrap", 2, |s| Box::pin(two_operators_bootstrap(s))),
     case("two_operators_one_set", 2, |s| Box::pin(two_operators_one_set(s))),
     case("cluster_and_publication_applied_together", 2, |s| Box::pin(applied_together(s))),
@@ -118,7 +119,9 @@ async fn two_operators_two_objects(s: &mut Stage) -> Result<()> {
     let (mut a, mut b) = (s.publication(5), s.publication(6).candidate("orders__pub_2"));
     // One second of creation for both: the name decides.
     (a.name, b.name) = (format!("{}-a", s.database), format!("{}-b", s.database));
-    s.platform(|cluster| cluster["spec"]["suspend"] = true.into()).await?;
+    // Either may go first, so the ages of their candidates must not count.
+    let spec = |suspend: bool| json!({"spec": {"staleCandidates": "Allow", "suspend": suspend}});
+    s.platform(|cluster| merge(cluster, &spec(true))).await?;
     s.env.apply_yaml(&format!("{}\n---\n{}", b.manifest(), a.manifest())).await?;
     for name in [&a.name, &b.name] {
         s.wait(name, "converged", |o| is(o, "CandidateConverged").then_some(())).await?;
@@ -126,7 +129,7 @@ async fn two_operators_two_objects(s: &mut Stage) -> Result<()> {
     expect("a slot while suspended", &s.slot().await.is_ok(), &false)?;
     // The first in line stays under way until the second was seen waiting.
     s.env.cluster.member(1)?.ddl_pause().await?;
-    s.platform(|_| ()).await?;
+    s.platform(|cluster| merge(cluster, &spec(false))).await?;
     let made = |o: Option<Value>| o.map(|o| o["metadata"]["creationTimestamp"].clone());
     let a_made = made(s.env.control_plane.object(Kind::Publication, SPACE, &a.name).await?);
     let b_made = made(s.env.control_plane.object(Kind::Publication, SPACE, &b.name).await?);
@@ -233,7 +236,7 @@ async fn a_lagging_operator_takes_nothing_back(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(1)?.ddl_resume().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     let statuses = story.statuses();
     let mut shown = statuses.iter().skip_while(|status| status["authorityVersion"].is_null());
     expect("a status without the witness", &shown.find(|status| status["authorityVersion"].is_null()), &None)

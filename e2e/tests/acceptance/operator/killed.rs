@@ -9,8 +9,12 @@ use publication_e2e::{Error, Result};
 use std::time::{Duration, Instant};
 
 pub const CASES: &[Case] = &[
-    case("killed_at_every_boundary", 2, |s| Box::pin(killed_at_every_boundary(s))).on_foreign_servers(),
-    case("late_effects_of_a_killed_operator", 2, |s| Box::pin(late_effects(s))).on_foreign_servers(),
+    case("killed_at_every_boundary", 2, |s| Box::pin(killed_at_every_boundary(s)))
+        .on_foreign_servers()
+        .dropping(),
+    case("late_effects_of_a_killed_operator", 2, |s| Box::pin(late_effects(s)))
+        .on_foreign_servers()
+        .dropping(),
     case("a_permit_outlived_by_a_pause", 2, |s| Box::pin(a_permit_outlived_by_a_pause(s)))
         .on_foreign_servers(),
     case("sigterm_while_dispatching", 2, |s| Box::pin(sigterm_while_dispatching(s)))

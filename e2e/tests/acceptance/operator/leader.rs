@@ -65,7 +65,7 @@ impl Stage {
     async fn published_once(&self, name: &str) -> Result<()> {
         self.env.wait_outcome(SPACE, name, "Succeeded", SOON).await?;
         self.published(5).await?;
-        self.expect_entries(1, 1, 1).await
+        self.queued_one_swap().await
     }
 }
 

@@ -17,7 +17,7 @@ pub const CASES: &[Case] = &[
     case("outage_of_keeper_shows_on_the_cluster", 2, |s| Box::pin(keeper_down(s))),
     case("outage_delays_prepared_past_the_deadline", 2, |s| Box::pin(late_prepared(s))),
     case("outage_of_status_writes_frees_the_slot", 2, |s| Box::pin(status_unwritable(s))),
-    case("finished_publication_reads_as_finished", 2, |s| Box::pin(finished(s))),
+    case("finished_publication_reads_as_finished", 2, |s| Box::pin(finished(s))).dropping(),
 ];
 
 fn log(s: &Stage) -> Result<String> {
@@ -27,7 +27,7 @@ fn log(s: &Stage) -> Result<String> {
 async fn publishes(s: &Stage, name: &str) -> Result<Value> {
     let object = s.env.wait_outcome(SPACE, name, "Succeeded", SOON * 2).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     Ok(object)
 }
 

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 pub const CASES: &[Case] = &[
-    case("upgrade_and_rollback_under_way", 2, |s| Box::pin(upgrade_and_rollback_under_way(s))),
+    case("upgrade_and_rollback_under_way", 2, |s| Box::pin(upgrade_and_rollback_under_way(s))).dropping(),
     case("undecodable_cluster_authorises_nothing", 2, |s| Box::pin(undecodable_cluster(s))),
     case("undecodable_publication_keeps_its_cluster", 2, |s| Box::pin(undecodable_publication(s))),
 ];
@@ -132,5 +132,5 @@ async fn undecodable_publication(s: &mut Stage) -> Result<()> {
     s.env.wait_outcome(&space, "first", "Succeeded", SOON).await?;
     s.env.control_plane.wait_gone(Kind::Cluster, &space, CLUSTER_OBJECT, SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }

@@ -13,6 +13,15 @@ use publication_e2e::evidence::check_one_shot;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Installed, StatementKind};
 
+const OF_THE_TARGET: &str = "`orders` REPLACE PARTITION";
+
+fn replaces(s: &Stage) -> Vec<publication_e2e::proxy::Record> {
+    s.requests(StatementKind::Alter)
+        .into_iter()
+        .filter(|it| it.statement.text.contains(OF_THE_TARGET))
+        .collect()
+}
+
 // proves: T-3, T-4
 pub async fn lagging_replica(s: &mut Stage) -> Result<()> {
     let (cluster, db) = (&s.env.cluster, &s.database);
@@ -41,15 +50,15 @@ pub async fn lagging_replica(s: &mut Stage) -> Result<()> {
     s.expect_entries(0, 0, 0).await?;
     cluster.sql(1, &format!("SYSTEM START REPLICATION QUEUES {db}.{TARGET}")).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
-    expect_published(s, AFTER, 0).await?;
-    expect("REPLACE requests", &s.requests(StatementKind::Alter).len(), &1)
+    expect_published(s, AFTER, 1).await?;
+    expect("REPLACE requests", &replaces(s).len(), &1)
 }
 
 /// Publishes, and kills the operator while the proxy holds its REPLACE or the answer to it.
 async fn killed_at(s: &mut Stage, engine: &str, fault: Fault) -> Result<Installed> {
     tables(s, engine, &[0]).await?;
     grant(s).await?;
-    let rule = s.env.rule(s.fault(fault, StatementKind::Alter))?;
+    let rule = s.env.rule(s.fault(fault, StatementKind::Alter).containing(OF_THE_TARGET))?;
     s.env.publish(&usual(s, 4)).await?;
     rule.reached(1, SOON).await?;
     s.env.operator(0)?.kill9().await?;
@@ -68,8 +77,8 @@ pub async fn lost_answers(s: &mut Stage, engine: &str) -> Result<()> {
     }
     s.env.operator(0)?.restart().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
-    expect_published(s, WITH_LATER, 0).await?;
-    expect("REPLACE requests", &s.requests(StatementKind::Alter).len(), &1)?;
+    expect_published(s, WITH_LATER, 1).await?;
+    expect("REPLACE requests", &replaces(s).len(), &1)?;
 
     // The statement is still in the network. It arrives when the publication has ended.
     s.fresh_database().await?;
@@ -79,16 +88,21 @@ pub async fn lost_answers(s: &mut Stage, engine: &str) -> Result<()> {
         insert(s, 0, TARGET, &[2], ("earlier", 1)).await?;
     }
     s.env.operator(0)?.restart().await?;
-    s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
-    expect_published(s, AFTER, 0).await?;
+    let object = s
+        .env
+        .wait_outcome(SPACE, &s.name(), if engine == SHARDED { "Failed" } else { "Succeeded" }, SOON)
+        .await?;
+    let twin = crate::looks::text(&object["status"]["retained"][0]["table"]);
+    expect_rows(s, twin, if engine == SHARDED { "1:old=3 2:earlier=1" } else { "1:old=3" }).await?;
+    expect_published(s, AFTER, 1).await?;
     insert(s, 0, TARGET, &[1, 2], ("later", 1)).await?;
     rule.release();
     eventually(SOON, "the late statement has ended", || async {
-        Ok(Seen::when(s.requests(StatementKind::Alter).iter().all(|request| request.ended.is_some()), "held"))
+        Ok(Seen::when(replaces(s).iter().all(|request| request.ended.is_some()), "held"))
     })
     .await?;
     expect_rows(s, TARGET, WITH_LATER).await?;
-    expect("REPLACE requests", &s.requests(StatementKind::Alter).len(), &2)?;
+    expect("REPLACE requests", &replaces(s).len(), &2)?;
     expect(
         "flaws of the receipt",
         &verified(s, &receipt(s, &s.name(), &[]).await?, true, 0).await?,

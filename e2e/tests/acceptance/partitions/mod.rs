@@ -110,6 +110,7 @@ async fn insert(
 /// The target with [`BEFORE`] and the source with its part of [`AFTER`], loaded through these members.
 async fn tables(s: &Stage, engine: &str, loaders: &[usize]) -> Result<()> {
     for (table, partitions, rows) in [(TARGET, [1, 3], ("old", 3)), (SOURCE, [1, 2], ("new", 2))] {
+        s.next_second_on_one_server().await?;
         create(s, table, engine).await?;
         for member in loaders {
             insert(s, *member, table, &partitions, rows).await?;
@@ -185,7 +186,8 @@ async fn bad_input(s: &mut Stage) -> Result<()> {
     s.env.cluster.create_table(&s.database, "orders__part_other", &other).await?;
     insert(s, 0, "orders__part_other", &[1, 2], ("new", 2)).await?;
     s.env.publish(&usual(s, 4)).await?;
-    until_error(s, &s.name(), "ACCESS_DENIED", "GRANT ALTER DELETE, SYSTEM SYNC REPLICA ON").await?;
+    until_error(s, &s.name(), "ACCESS_DENIED", "GRANT ALTER DELETE, ALTER SETTINGS, SYSTEM SYNC REPLICA ON")
+        .await?;
     s.env.control_plane.forget_publications().await?;
     // A reconcile that outlives the object would take the Keeper record after the grant.
     s.quiet().await?;
@@ -295,7 +297,7 @@ async fn publish_and_roll_back(s: &mut Stage) -> Result<()> {
     .await?;
     desk.run(s, &["--partition", "2", "--empty-partition", "1", "--query", query], 0, "Loaded 5 rows")
         .await?;
-    expect_published(s, "2:built=5 3:old=3", 0).await?;
+    expect_published(s, "2:built=5 3:old=3", 1).await?;
     expect("parts of the unlisted partition", &unlisted_parts(s).await?, &untouched)
 }
 
@@ -304,6 +306,7 @@ async fn longest_list(s: &mut Stage) -> Result<()> {
     let (cluster, db) = (&s.env.cluster, &s.database);
     let ids: Vec<String> = (0..256).map(|at| (20_260_000 + at).to_string()).collect();
     for (table, value) in [(TARGET, "old"), (SOURCE, "new")] {
+        s.next_second_on_one_server().await?;
         cluster
             .create_table(db, table, &format!("({COLUMNS}) ENGINE = MergeTree PARTITION BY id ORDER BY id"))
             .await?;

@@ -79,7 +79,7 @@ pub async fn pending_delete(s: &mut Stage) -> Result<()> {
     cluster.sql(0, &format!("DELETE FROM {target} WHERE id = 101")).await?;
     cluster.sql_everywhere(&format!("SYSTEM STOP MERGES {target}")).await?;
     cluster.sql(0, &format!("ALTER TABLE {target} DELETE WHERE id = 100")).await?;
-    s.env.publish(&retaining(s, 4)).await?;
+    s.env.publish(&retaining(s, 4).with(json!({"discardWrites": true}))).await?;
     until_error(s, &s.name(), "TARGET_INVALID", "partition 1 of orders has an unfinished mutation").await?;
     expect("statements with an effect", &s.effects(), &0)?;
     cluster.sql_everywhere(&format!("SYSTEM START MERGES {target}")).await?;
@@ -118,7 +118,7 @@ pub async fn patches(s: &mut Stage, engine: &str) -> Result<()> {
             Ok(Seen::when(found.trim() == "1", found))
         })
         .await?;
-        s.env.publish(&retaining(s, 4)).await?;
+        s.env.publish(&retaining(s, 4).with(json!({"discardWrites": true}))).await?;
         until_error(s, &s.name(), "CANDIDATE_NOT_CONVERGED", "still being written by query endless").await
     };
     let killed = async {
@@ -142,8 +142,8 @@ pub async fn patches(s: &mut Stage, engine: &str) -> Result<()> {
 // proves: T-4
 pub async fn refused_statement(s: &mut Stage) -> Result<()> {
     create_with(s, TARGET, SHARDED, "ORDER BY id SETTINGS enable_mixed_granularity_parts = 0").await?;
-    create_with(s, SOURCE, SHARDED, "ORDER BY id SETTINGS index_granularity_bytes = 0").await?;
     insert(s, 0, TARGET, &[1, 3], ("old", 3)).await?;
+    create_with(s, SOURCE, SHARDED, "ORDER BY id SETTINGS index_granularity_bytes = 0").await?;
     insert(s, 0, SOURCE, &[1, 2], ("new", 2)).await?;
     grant(s).await?;
     s.env.publish(&retaining(s, 4)).await?;
@@ -167,5 +167,5 @@ pub async fn refused_statement(s: &mut Stage) -> Result<()> {
     let mut next = usual(s, 4).candidate("orders__part_2");
     next.name.push_str("-next");
     succeeds(s, &next).await?;
-    expect_published(s, AFTER, 1).await
+    expect_published(s, AFTER, 2).await
 }

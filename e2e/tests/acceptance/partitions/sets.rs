@@ -41,6 +41,8 @@ pub async fn in_a_set(s: &mut Stage) -> Result<()> {
     s.env.cluster.sql_everywhere(&rename).await?;
     let again = format!("{name}-again");
     let mut retaining = set(s, &again, 2).await?;
+    // The revert has written to the target after this candidate was created.
+    retaining["spec"]["tables"][0]["discardWrites"] = json!(true);
     retaining["spec"]["retain"] = json!({"seconds": 3600});
     s.env.apply(&retaining).await?;
     ended(s, &again, "Succeeded").await?;

@@ -138,7 +138,7 @@ async fn lengthened(s: &Stage, of_value: &str, lengthen: &str) -> Result<()> {
     let twin = text(&status["retained"][0]["table"]);
     alter(s, TARGET, lengthen, true).await?;
 
-    let restore = json!({"restore": {"operationId": status["operationId"]}});
+    let restore = json!({"restore": {"operationId": status["operationId"]}, "discardWrites": true});
     s.env.publish(&usual(s, 3).candidate("orders__part_back").with(restore)).await?;
     let remedy = refused(s, &format!("{twin} does not have the TTL of orders")).await?;
     only_recalculate(s, twin, &remedy).await?;

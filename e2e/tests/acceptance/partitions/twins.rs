@@ -2,7 +2,7 @@
 
 use super::{AFTER, BEFORE, SOURCE, expect_published, grant, retaining, roll_back, succeeds, until_error};
 use crate::looks::{TARGET, text};
-use crate::stage::{Stage, expect};
+use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::SHARDED;
 
@@ -67,10 +67,6 @@ pub async fn unusual_tables(s: &mut Stage) -> Result<()> {
     s.env.cluster.sql_everywhere(&format!("ALTER USER publisher SETTINGS {profile}")).await?;
     let fixed =
         |s: &Stage| format!("ReplicatedMergeTree('/clickhouse/tables/{}/orders', '{{replica}}')", s.database);
-    tables(s, SHARDED, ENCRYPTED).await?;
-    there_and_back(s).await?;
-
-    s.fresh_database().await?;
     tables(s, &fixed(s), "").await?;
     there_and_back(s).await?;
 
@@ -82,5 +78,19 @@ pub async fn unusual_tables(s: &mut Stage) -> Result<()> {
 
     s.replicated_database().await?;
     tables(s, SHARDED, "").await?;
+    there_and_back(s).await?;
+
+    // 25.8 refuses every ALTER of a table with an inline disk, so the inserts cannot be delayed.
+    if s.lane != publication_e2e::cluster::Lane::V24_8 {
+        s.fresh_database().await?;
+        tables(s, SHARDED, ENCRYPTED).await?;
+        s.env.publish(&retaining(s, 4)).await?;
+        let failed = s.env.wait_outcome(SPACE, &s.name(), "Failed", SOON).await?;
+        super::says(text(&failed["status"]["error"]["remedy"]), "targetWrites: Allow")?;
+        expect_published(s, BEFORE, 1).await?;
+        s.platform(|cluster| cluster["spec"]["targetWrites"] = "Allow".into()).await?;
+    }
+    s.fresh_database().await?;
+    tables(s, SHARDED, ENCRYPTED).await?;
     there_and_back(s).await
 }

@@ -150,7 +150,7 @@ pub async fn restart(s: &mut Stage) -> Result<()> {
     s.env.cluster.sql(0, &format!("KILL QUERY WHERE query_id = '{}' SYNC", s.database)).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     crash(s).await?;
-    expect_published(s, AFTER, 0).await?;
+    expect_published(s, AFTER, 1).await?;
 
     s.fresh_database().await?;
     publish_beside_a_reader(s).await?;
@@ -163,5 +163,5 @@ pub async fn restart(s: &mut Stage) -> Result<()> {
         .sql(0, &format!("ALTER TABLE {db}.{TARGET} REPLACE PARTITION ID '1' FROM {db}.{SOURCE}"))
         .await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
-    expect_published(s, AFTER, 0).await
+    expect_published(s, AFTER, 1).await
 }

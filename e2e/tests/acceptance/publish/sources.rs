@@ -7,6 +7,7 @@ use crate::shapes::TWO_BY_ONE;
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::{COLUMNS, SHARDED};
+use publication_e2e::error::Context;
 
 pub const CASES: &[Case] = &[
     case("publish_source_without_a_distributed_table", TWO_BY_ONE, |s| Box::pin(local_tables(s))),
@@ -111,16 +112,15 @@ async fn left_out(s: &mut Stage) -> Result<()> {
     no_candidate(s).await?;
     let even = "SELECT id, token FROM orders_all WHERE id % 2 = 0";
     desk.run(s, &["--query", even, "--partitions-from-data"], 0, "Succeeded").await?;
-    desk.run(
-        s,
-        &["--query", "SELECT *, token FROM orders_all WHERE id > 0", "--retain", "1h"],
-        0,
-        "Succeeded",
-    )
-    .await?;
+    let whole = ["--query", "SELECT *, token FROM orders_all WHERE id > 0", "--name", "whole"];
+    desk.run(s, &whole, 0, "Succeeded").await?;
     expect("the stored values", &s.on_first(stored).await?, &before)?;
 
-    let retained = s.on_first("SHOW TABLES FROM {db} LIKE 'orders__retired%'").await?;
-    let old_rows = format!("SELECT * FROM cluster(main, {}.{})", s.database, retained.trim());
+    // The twin of the partitions may not have expired yet.
+    let status = s.env.publication(&desk.space, "whole").await?["status"].take();
+    let mut retained = status["retained"].as_array().into_iter().flatten();
+    let own = retained.find(|kept| kept["operationId"] == status["operationId"]);
+    let table = own.and_then(|kept| kept["table"].as_str()).context("the old table")?;
+    let old_rows = format!("SELECT * FROM cluster(main, {}.{table})", s.database);
     desk.run(s, &["--query", &old_rows], 1, "Return `token` to keep them").await.map(drop)
 }

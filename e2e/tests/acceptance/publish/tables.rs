@@ -9,7 +9,9 @@ use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use serde_json::{Value, json};
 
-const TABLES: &str = "SELECT name FROM system.tables WHERE database = currentDatabase() ORDER BY name";
+/// Leaves out the old tables that are kept for a rollback.
+const TABLES: &str = "SELECT name FROM system.tables WHERE database = currentDatabase() \
+                      AND NOT startsWith(name, 'orders__retired_') ORDER BY name";
 
 fn columns(table: &str) -> String {
     format!(
@@ -268,7 +270,7 @@ pub async fn on_one_server(s: &mut Stage) -> Result<()> {
     .await?;
     on_every_replica(
         s,
-        "SELECT engine FROM system.tables WHERE database = currentDatabase()",
+        "SELECT engine FROM system.tables WHERE database = currentDatabase() AND name = 'orders'",
         "ReplicatedMergeTree",
     )
     .await?;

@@ -1,4 +1,4 @@
-//! `targetWrites: Refuse`: no publication drops a row that was written to the live table, unless it says so.
+//! No publication drops a row that was written to the live table, unless it says so.
 
 use super::desk::{Desk, rows};
 use super::meaning::{during_a_load, on_every_replica, sql};
@@ -9,12 +9,12 @@ use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::COLUMNS;
 use publication_e2e::error::Context;
-use publication_e2e::poll::{Seen, eventually};
+use publication_e2e::poll::eventually;
 use publication_e2e::proxy::{Fault, StatementKind};
 use serde_json::{Value, json};
 
 pub const CASES: &[Case] = &[
-    case("target_writes_are_refused", 2, |s| Box::pin(whole_tables(s))).by_default(),
+    case("target_writes_are_refused", 2, |s| Box::pin(whole_tables(s))),
     case("target_writes_on_one_server", ONE_SERVER, |s| Box::pin(whole_tables(s))),
     case("target_writes_on_another_shard", TWO_BY_TWO, |s| Box::pin(another_shard(s))),
     case("target_writes_to_partitions", 2, |s| Box::pin(partitions(s))),
@@ -24,10 +24,6 @@ pub const CASES: &[Case] = &[
 
 const REFUSED: (i32, &str) = (1, "discardWrites");
 const PUBLISHED: (i32, &str) = (0, "Succeeded");
-
-fn refuse(cluster: &mut Value) {
-    cluster["spec"]["targetWrites"] = "Refuse".into();
-}
 
 async fn create(s: &Stage, table: &str) -> Result<()> {
     // The default of official servers. The test servers have 0.
@@ -63,7 +59,6 @@ async fn has_ids(s: &Stage, ids: &str) -> Result<()> {
 /// The last check reads the last writes together with the candidate's row count, which can take seconds.
 // proves: X-6, D-1
 async fn during_a_slow_count(s: &mut Stage) -> Result<()> {
-    s.platform(refuse).await?;
     s.tables(true, 5).await?;
     let count = s.fault(Fault::HoldAnswer, StatementKind::Select).containing("count()) AS rows");
     // The first two are those of admission.
@@ -78,19 +73,15 @@ async fn during_a_slow_count(s: &mut Stage) -> Result<()> {
 
 // proves: X-6
 async fn whole_tables(s: &mut Stage) -> Result<()> {
-    s.platform(refuse).await?;
     let desk = Desk::new(s).await?;
     build(s, "orders", 1).await?;
     build(s, "orders__pub_early", 1).await?;
     fill(s, "orders", 2).await?;
-    // Without Keeper, whole seconds order a write and a creation.
-    let second = s.on_first("SELECT now()").await?;
-    eventually(SOON, "the next second", || async {
-        Ok(Seen::when(s.on_first("SELECT now() - 1").await? > second, ""))
-    })
-    .await?;
+    s.next_second_on_one_server().await?;
+    // Two refreshes overlap, and are published in the order of their creation.
+    create(s, "orders__pub_quick").await?;
     create(s, "orders__pub_slow").await?;
-    build(s, "orders__pub_quick", 3).await?;
+    fill(s, "orders__pub_quick", 3).await?;
     sql(s, &["OPTIMIZE TABLE orders FINAL"]).await?;
 
     // The merge neither hides the insert nor counts as one.
@@ -100,14 +91,22 @@ async fn whole_tables(s: &mut Stage) -> Result<()> {
     fill(s, "orders__pub_slow", 4).await?;
     publish(s, &desk, &["orders__pub_slow", "--retain", "1h"], PUBLISHED).await?;
     fill(s, "orders", 5).await?;
-    desk.roll_back(s).await?;
+    let rollback = format!("publication-operator rollback {}.orders -n {}", s.database, desk.space);
+    expect(
+        "a rollback that hides a row",
+        &s.shell(&rollback).await.is_err_and(|it| it.to_string().contains("--hide-new-rows")),
+        &true,
+    )?;
+    has_ids(s, "4 5").await?;
+    s.shell(&format!("{rollback} --hide-new-rows")).await?;
     has_ids(s, "3").await?;
 
     s.env.cluster.sql_everywhere("GRANT URL, CREATE TEMPORARY TABLE ON *.* TO author").await?;
+    build(s, "orders__pub_waived", 1).await?;
     let update = "ALTER TABLE orders UPDATE value = 'changed' WHERE 1 SETTINGS mutations_sync = 2";
     during_a_load(s, &desk, &rows(1), update, &[], REFUSED).await?;
     has_ids(s, "3").await?;
-    publish(s, &desk, &["orders__pub_early", "--discard-writes"], PUBLISHED).await?;
+    publish(s, &desk, &["orders__pub_waived", "--discard-writes"], PUBLISHED).await?;
     during_a_load(s, &desk, &rows(1), "INSERT INTO orders VALUES (70, '')", &["--discard-writes"], PUBLISHED)
         .await?;
     has_ids(s, "0").await
@@ -115,7 +114,6 @@ async fn whole_tables(s: &mut Stage) -> Result<()> {
 
 // proves: X-6
 async fn another_shard(s: &mut Stage) -> Result<()> {
-    s.platform(refuse).await?;
     let desk = Desk::new(s).await?;
     build(s, "orders", 1).await?;
     build(s, "orders__pub_1", 2).await?;
@@ -151,7 +149,6 @@ async fn another_shard(s: &mut Stage) -> Result<()> {
 
 // proves: X-6
 async fn partitions(s: &mut Stage) -> Result<()> {
-    s.platform(refuse).await?;
     crate::partitions::grant(s).await?;
     let desk = Desk::new(s).await?;
     for (table, id) in
@@ -170,7 +167,7 @@ async fn partitions(s: &mut Stage) -> Result<()> {
 
 // proves: X-6
 async fn after_a_rebuild(s: &mut Stage) -> Result<()> {
-    s.allow_rebuilds(refuse).await?;
+    s.allow_rebuilds(|_| {}).await?;
     build(s, "orders", 1).await?;
     for (round, outcome, ids) in [("quiet", "Succeeded", "1"), ("busy", "Failed", "1 2")] {
         let (name, candidate) = (format!("{}-{round}", s.database), format!("orders__pub_{round}"));

@@ -1,7 +1,7 @@
 //! Y: a table is rebuilt while clients insert into it.
 
 mod backfill;
-mod bed;
+pub mod bed;
 mod clients;
 mod command;
 mod compared;
@@ -277,7 +277,7 @@ async fn with_checks_and_approval(s: &mut Stage) -> Result<()> {
     s.rebuild_status("second", "a second rebuild fails", is_refused).await?;
     s.on_first(&format!("INSERT INTO {{db}}.events__pub_other {}", events(3))).await?;
     let other = Publication::new(SPACE, "other", &s.database, "events", 3)
-        .with(json!({"candidate": "events__pub_other"}));
+        .with(json!({"candidate": "events__pub_other", "discardWrites": true}));
     s.env.publish(&other).await?;
     s.wait("other", "waiting for the rebuild", |object| {
         object["status"].to_string().contains(name).then_some(())

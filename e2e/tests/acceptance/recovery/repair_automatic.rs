@@ -14,6 +14,7 @@ use publication_e2e::interruption::Interruption::{self, *};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, StatementKind};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub const CASES: &[Case] = &[
@@ -46,11 +47,12 @@ pub async fn tables(s: &Stage) -> Result<Generations> {
     s.generations().await
 }
 
-/// Every member has the new table as its target, and no other table. One EXCHANGE went to the whole cluster.
+/// Every member has the new table as its target, and retains the old one. One EXCHANGE went to the whole cluster.
 pub async fn succeeds(s: &Stage, generations: Generations) -> Result<Value> {
     let object = s.env.wait_outcome(SPACE, &s.name(), "Succeeded", REPAIRED_WITHIN).await?;
-    s.expect_tables(&vec![[(TARGET.to_owned(), generations.new)].into(); s.env.cluster.members.len()])
-        .await?;
+    let retained = text(&object["status"]["retained"][0]["table"]).to_owned();
+    let tables = BTreeMap::from([(TARGET.to_owned(), generations.new), (retained, generations.old)]);
+    s.expect_tables(&vec![tables; s.env.cluster.members.len()]).await?;
     check_one_shot(&s.env.records())?;
     let for_all =
         s.requests(StatementKind::Exchange).into_iter().filter(|r| r.statement.text.contains(CANDIDATE));

@@ -191,7 +191,7 @@ async fn partial_finished_in_place(s: &mut Stage) -> Result<()> {
     s.run_sh("look-again", &[]).await?;
     ends(s, "Succeeded", "COMPLETED").await?;
     target_is(s, generations.new).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }
 
 /// Nothing to exchange with: finished once, and in another database reverted.

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 pub const CASES: &[Case] = &[
-    case("verdict_drop_failed", 2, |s| Box::pin(drop_failed(s))),
+    case("verdict_drop_failed", 2, |s| Box::pin(drop_failed(s))).dropping(),
     case("verdict_member_reverted", 2, |s| Box::pin(member_reverted(s))),
     case("verdict_unsafe_identity", 2, |s| Box::pin(unsafe_identity(s))),
     case("verdict_retire_sent_twice", 2, |s| Box::pin(retire_sent_twice(s))),
@@ -231,7 +231,7 @@ async fn replaced(s: &mut Stage) -> Result<()> {
     let free = |o: &Value| condition(o, "RepointingBlocked").is_none().then_some(());
     s.env.wait_for(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, SOON, "nothing is bound otherwise", free).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     s.second_server_becomes(was).await?;
     s.run_sh("look-at-all", &[]).await?;
     s.cluster_says("FacadeReady", "False", "IncompleteInventory").await?;

@@ -25,6 +25,7 @@ const CASES: &[Case] = &[
         Box::pin(then_close(s, approved_or_withdrawn))
     }),
     case("sql_requests_withdrawn_after_the_statement", 2, |s| Box::pin(then_close(s, withdrawn_too_late))),
+    case("sql_requests_tell_of_late_writes", 2, |s| Box::pin(then_close(s, late_writes))),
     case("sql_requests_when_the_platform_changes", 2, |s| Box::pin(then_close(s, platform_changes))),
     case("sql_requests_keep_a_racing_withdrawal", 2, |s| Box::pin(then_close(s, racing_withdrawal)))
         .by_default(),
@@ -176,10 +177,10 @@ fn refused<T>(result: &Result<T>) -> Option<i32> {
 async fn publish_once(s: &mut Stage) -> Result<()> {
     const ID: &str = "run '17' \\ \n ü";
     let requests = Requests::open(s, &json!({"retain": {"seconds": 3600}})).await?;
-    s.tables(true, 5).await?;
+    s.env.cluster.table_with_rows(&s.database, "orders", 10, 0).await?;
+    s.tables(false, 5).await?;
     let check = json!({"name": "grows", "maxShrinkPercent": 0, "severity": "Warn"});
     let orders = with(spec(s, "orders", 5), &json!({"checks": [check]}));
-    s.env.cluster.load_rows(&s.database, "orders", 7, 10).await?;
 
     // The operator dies when the table is live and the row does not say so yet.
     let lost = Rule::new(Fault::Status(503)).containing("outcome = 'Succeeded'").lasting();
@@ -347,6 +348,23 @@ async fn withdrawn_too_late(s: &mut Stage) -> Result<()> {
     expect(&text(&output), &output.status.code(), &Some(0))?;
     requests.says(s, "half", PUBLISHED).await?;
     s.published(5).await
+}
+
+/// The only `Failed` that leaves the new table live.
+// proves: W-4, G-7
+async fn late_writes(s: &mut Stage) -> Result<()> {
+    let requests = Requests::open(s, &json!({})).await?;
+    s.tables(true, 5).await?;
+    let held = s.env.rule(s.fault(Fault::HoldRequest, StatementKind::Exchange))?;
+    requests.insert(s, "late", &spec(s, "orders", 5)).await?;
+    held.reached(1, SOON).await?;
+    s.env.cluster.sql(1, &format!("INSERT INTO {}.orders (id) VALUES (7)", s.database)).await?;
+    held.release();
+    let row = requests.says(s, "late", ("Failed", "LATE_WRITES", "the new rows are live")).await?;
+    s.published(5).await?;
+    let object = s.env.publication(SPACE, object_name(&row)?).await?;
+    let old = object["status"]["retained"][0]["table"].as_str().context("the old table")?;
+    expect("the old table has the insert", &s.env.cluster.counts(&s.database, old).await?[1], &4)
 }
 
 async fn metric_is(s: &Stage, line: &str) -> Result<()> {

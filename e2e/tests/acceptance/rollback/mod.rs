@@ -28,7 +28,7 @@ const CASES: &[Case] = &[
     case("retain_rollback_needs_approval", 2, |s| Box::pin(needs_approval(s))),
     case("retain_expiry_blocked", 2, |s| Box::pin(expiry_blocked(s))),
     case("retain_drift_is_reported", 2, |s| Box::pin(drift(s))),
-    case("retain_in_a_replicated_database", 2, |s| Box::pin(in_a_replicated_database(s))),
+    case("retain_in_a_replicated_database", 2, |s| Box::pin(in_a_replicated_database(s))).dropping(),
     case("retain_on_shards", TWO_BY_TWO, |s| Box::pin(on_shards(s))),
 ];
 

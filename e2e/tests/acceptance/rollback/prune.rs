@@ -18,10 +18,10 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 pub const CASES: &[Case] = &[
-    case("prune_drops_only_what_nobody_needs", 2, |s| Box::pin(only_leftovers(s))).by_default(),
-    case("prune_races_publications_and_rollbacks", 2, |s| Box::pin(races(s))),
-    case("prune_survives_a_restart", 2, |s| Box::pin(restart(s))),
-    case("prune_in_a_replicated_database", 2, |s| Box::pin(in_a_replicated_database(s))),
+    case("prune_drops_only_what_nobody_needs", 2, |s| Box::pin(only_leftovers(s))).by_default().dropping(),
+    case("prune_races_publications_and_rollbacks", 2, |s| Box::pin(races(s))).dropping(),
+    case("prune_survives_a_restart", 2, |s| Box::pin(restart(s))).dropping(),
+    case("prune_in_a_replicated_database", 2, |s| Box::pin(in_a_replicated_database(s))).dropping(),
     case("prune_on_shards", TWO_BY_TWO, |s| Box::pin(on_shards(s))),
 ];
 

@@ -203,5 +203,5 @@ async fn removed_and_returns(s: &mut Stage) -> Result<()> {
     expect_good(s, &[0, 1, 2]).await?;
     s.run_sh("look-at-all", &[]).await?;
     succeeded(s, &next.name).await?;
-    expect_rows(s, 7, &[BAD]).await
+    expect_rows(s, 7, &[GOOD, BAD]).await
 }

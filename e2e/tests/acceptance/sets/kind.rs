@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 pub const CASES: &[Case] = &[
-    case("setkind_two_tables", 2, |s| Box::pin(two_tables(s))).by_default(),
+    case("setkind_two_tables", 2, |s| Box::pin(two_tables(s))).by_default().dropping(),
     case("setkind_one_approval_receipt_and_rollback", 2, |s| Box::pin(reviewed(s))),
     case("setkind_bad_input_changes_nothing", 2, |s| Box::pin(bad_input(s))),
     case("setkind_after_an_upgrade_and_on_a_deleted_cluster", 2, |s| Box::pin(platform_changes(s))),

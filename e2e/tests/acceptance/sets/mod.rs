@@ -19,11 +19,12 @@ pub const AREA: &[&[Case]] = &[CASES, kind::CASES];
 
 const CASES: &[Case] = &[
     case("sets_killed_before_and_after_the_commit", 2, |s| Box::pin(killed(s, vec![2, 4, 9, 11])))
+        .dropping()
         .by_default(),
-    case("sets_killed_at_every_step", 2, |s| Box::pin(killed(s, (1..=STEPS).collect()))),
-    case("sets_that_overlap_both_finish", 2, |s| Box::pin(overlapping(s))),
+    case("sets_killed_at_every_step", 2, |s| Box::pin(killed(s, (1..=STEPS).collect()))).dropping(),
+    case("sets_that_overlap_both_finish", 2, |s| Box::pin(overlapping(s))).dropping(),
     case("sets_are_reverted_as_a_whole", 2, |s| Box::pin(reverted(s))),
-    case("sets_finish_without_their_object", 2, |s| Box::pin(without_object(s))),
+    case("sets_finish_without_their_object", 2, |s| Box::pin(without_object(s))).dropping(),
     case("sets_on_shards", TWO_BY_TWO, |s| Box::pin(on_shards(s, false))),
     case("sets_in_a_sharded_replicated_database", TWO_BY_TWO, |s| Box::pin(on_shards(s, true))),
 ];

@@ -8,6 +8,7 @@ use crate::looks::{CANDIDATE, Generations, TARGET, replica, text};
 use crate::recovery::verdicts::{PRIVATE, applied, ends};
 use crate::shapes::TWO_BY_TWO;
 use crate::stage::{SOON, Stage, expect};
+use crate::swap::basics::swapped;
 use publication_e2e::Result;
 use publication_e2e::evidence::check_one_shot;
 use publication_e2e::proxy::{Fault, StatementKind};
@@ -36,8 +37,8 @@ async fn publish(s: &Stage) -> Result<()> {
 async fn succeeds_with_one_exchange(s: &Stage, generations: Generations) -> Result<()> {
     s.nudged_until("Succeeded", SOON * 2, |o| o["status"]["outcome"] == "Succeeded").await?;
     s.published_by_shard(&NEW_ROWS).await?;
-    s.expect_tables(&vec![[(TARGET.to_owned(), generations.new)].into(); LAST + 1]).await?;
-    s.expect_entries(1, 1, 1).await?;
+    swapped(s, generations).await?;
+    s.queued_one_swap().await?;
     expect("EXCHANGE requests", &s.requests(StatementKind::Exchange).len(), &1)?;
     check_one_shot(&s.env.records())
 }

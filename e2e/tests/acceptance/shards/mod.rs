@@ -60,8 +60,8 @@ async fn host_by_host(s: &Stage, table: &str, engine: &str) -> Result<()> {
 async fn two_by_two(s: &mut Stage) -> Result<()> {
     s.sharded_tables(&[2, 1], &[3, 4]).await?;
     succeeds(s, &[3, 4]).await?;
-    s.expect_entries(1, 1, 1).await?;
-    s.expect_executed(1, 1, 1).await?;
+    s.queued_one_swap().await?;
+    s.executed_one_swap().await?;
     receipt_holds(s).await?;
 
     // A table that is replicated to all members counts once. It has no predecessor the first time.
@@ -102,6 +102,7 @@ async fn differing_tables(s: &mut Stage) -> Result<()> {
     s.fresh_database().await?;
     host_by_host(s, TARGET, "MergeTree").await?;
     s.env.cluster.insert_on(1, &s.database, TARGET, 2, 0).await?;
+    s.next_second().await?;
     s.sharded_tables(&[], &[3, 4]).await?;
     s.env.publish(&s.publication(7)).await?;
     s.refused_naming("TARGET_INVALID", &["is a MergeTree", &s.member_name(0), "P-3"]).await?;
@@ -114,17 +115,16 @@ async fn differing_tables(s: &mut Stage) -> Result<()> {
 /// Where each shard has one member, either engine replaces either.
 // proves: P-1
 async fn plain_and_replicated(s: &mut Stage, rows: &[u64]) -> Result<()> {
-    for engines in [["MergeTree", "MergeTree"], ["MergeTree", SHARDED], [SHARDED, "MergeTree"]] {
+    for [old, new] in [["MergeTree", "MergeTree"], ["MergeTree", SHARDED], [SHARDED, "MergeTree"]] {
         s.fresh_database().await?;
         let (cluster, db) = (&s.env.cluster, &s.database);
-        for ((table, rows), engine) in
-            [(TARGET, &vec![1; rows.len()][..]), (CANDIDATE, rows)].into_iter().zip(engines)
-        {
-            cluster.create_with_engine(db, table, engine).await?;
-            cluster.load_shards(db, table, rows, 0).await?;
-        }
+        cluster.create_with_engine(db, TARGET, old).await?;
+        cluster.load_shards(db, TARGET, &vec![1; rows.len()], 0).await?;
+        s.next_second().await?;
+        cluster.create_with_engine(db, CANDIDATE, new).await?;
+        cluster.load_shards(db, CANDIDATE, rows, 0).await?;
         succeeds(s, rows).await?;
-        s.expect_entries(1, 1, 1).await?;
+        s.queued_one_swap().await?;
     }
     receipt_holds(s).await
 }

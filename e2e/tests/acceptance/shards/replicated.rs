@@ -98,7 +98,7 @@ async fn other_replicas(s: &mut Stage) -> Result<()> {
     cluster.join_database(3, database, "").await?;
     s.nudged_until("Succeeded", SOON, |o| o["status"]["outcome"] == "Succeeded").await?;
     s.published_by_shard(&[3, 4]).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }
 
 /// No statement has ON CLUSTER, and the cluster is the control database's own.
@@ -124,7 +124,7 @@ async fn control_database(s: &mut Stage) -> Result<()> {
     s.env.publish(&s.publication(7)).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(7).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
 
     let checks = &doctor(s, &["--self-test"]).await?["checks"];
     says(checks, "ok", &format!("{CONTROL_DATABASE} is Replicated on every replica"))?;

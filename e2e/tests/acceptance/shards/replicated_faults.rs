@@ -13,14 +13,15 @@ use publication_e2e::manifests::PLATFORM;
 use publication_e2e::proxy::{Fault, Hook, StatementKind};
 
 pub const CASES: &[Case] = &[
-    case("replicated_answers_lost", TWO_BY_TWO, |s| Box::pin(answers_lost(s))).by_default(),
+    case("replicated_answers_lost", TWO_BY_TWO, |s| Box::pin(answers_lost(s))).by_default().dropping(),
     case("replicated_replica_held_and_operator_killed", TWO_BY_TWO, |s| {
         Box::pin(held_and_operator_killed(s))
-    }),
-    case("replicated_server_killed", TWO_BY_TWO, |s| Box::pin(server_killed(s))),
-    case("replicated_log_trimmed", TWO_BY_TWO, |s| Box::pin(log_trimmed(s))),
+    })
+    .dropping(),
+    case("replicated_server_killed", TWO_BY_TWO, |s| Box::pin(server_killed(s))).dropping(),
+    case("replicated_log_trimmed", TWO_BY_TWO, |s| Box::pin(log_trimmed(s))).dropping(),
     case("replicated_entry_not_committed", TWO_BY_TWO, |s| Box::pin(not_committed(s))),
-    case("replicated_initiator_lags", TWO_BY_TWO, |s| Box::pin(initiator_lags(s))),
+    case("replicated_initiator_lags", TWO_BY_TWO, |s| Box::pin(initiator_lags(s))).dropping(),
 ];
 
 /// The second replica of the second shard.
@@ -76,7 +77,7 @@ async fn answers_lost(s: &mut Stage) -> Result<()> {
     for rule in rules {
         expect("answers lost", &rule?.hits(), &1)?;
     }
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }
 
 // proves: P-6, K13
@@ -92,7 +93,7 @@ async fn held_and_operator_killed(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(LAST)?.ddl_resume().await?;
     s.one_operator().await?;
     succeeds(s, &generations).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }
 
 // proves: P-6, F
@@ -100,7 +101,7 @@ async fn server_killed(s: &mut Stage) -> Result<()> {
     let generations = last_is_killed(s).await?;
     s.env.restart_member(LAST).await?;
     succeeds(s, &generations).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }
 
 /// The replica comes back after the log has lost the EXCHANGE, and gets its tables by recovery.
@@ -161,5 +162,5 @@ async fn initiator_lags(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(0)?.ddl_resume().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     succeeds(s, &generations).await?;
-    s.expect_entries(1, 1, 1).await
+    s.queued_one_swap().await
 }

@@ -38,7 +38,10 @@ pub const CASES: &[Case] = &[
     case("dispatching_answered_503", 2, |s| Box::pin(dispatching_without_effect(s, Fault::Status(503))))
         .on_foreign_servers(),
     case("dispatching_redirected", 2, |s| Box::pin(dispatching_redirected(s))).on_foreign_servers(),
-    case("cleanup_answers_lost", 2, |s| Box::pin(cleanup_answers_lost(s))).by_default().on_foreign_servers(),
+    case("cleanup_answers_lost", 2, |s| Box::pin(cleanup_answers_lost(s)))
+        .by_default()
+        .on_foreign_servers()
+        .dropping(),
 ];
 
 /// With a statement timeout of 1 s: 10 s for the permit, 1 + 30 s to send, 5 s of slack.
@@ -76,9 +79,9 @@ async fn exchange_took_effect(s: &mut Stage, fault: Fault) -> Result<()> {
     expect("EXCHANGE requests", &requests.len(), &1)?;
     expect("its answer", &matches!(requests[0].outcome, Outcome::Withheld { .. }), &true)?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
-    s.expect_executed(1, 1, 1).await?;
-    completed(s, generations.new, 3).await?;
+    s.queued_one_swap().await?;
+    s.executed_one_swap().await?;
+    completed(s, generations).await?;
     check_one_shot(&s.env.records())
 }
 
@@ -91,9 +94,9 @@ async fn status_write_refused(s: &mut Stage) -> Result<()> {
     rule.release();
     let done = s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     expect("replicas", &done["status"]["replicasCommitted"], &json!("2/2"))?;
-    s.expect_entries(1, 1, 1).await?;
-    s.expect_executed(1, 1, 1).await?;
-    completed(s, generations.new, 3).await?;
+    s.queued_one_swap().await?;
+    s.executed_one_swap().await?;
+    completed(s, generations).await?;
     let user = s.env.operator_user();
     let calls = s.env.control_plane.api_calls()?;
     let conflicts = calls.iter().filter(|c| c.user == user && c.name == s.name() && c.code == 409).count();
@@ -148,9 +151,9 @@ async fn exchange_answered_with(s: &mut Stage, code: u16) -> Result<()> {
     expect("EXCHANGE requests", &requests.len(), &1)?;
     expect("its real answer", &matches!(requests[0].outcome, Outcome::Withheld { .. }), &true)?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
-    s.expect_executed(1, 1, 1).await?;
-    completed(s, generations.new, 3).await?;
+    s.queued_one_swap().await?;
+    s.executed_one_swap().await?;
+    completed(s, generations).await?;
     check_one_shot(&s.env.records())
 }
 
@@ -208,11 +211,11 @@ async fn prepared_answer_lost(s: &mut Stage) -> Result<()> {
     expect("answers dropped", &rule.hits(), &1)?;
     story.told("CAS_OUTCOME_UNKNOWN").await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     // The record that was found is used: no second one is written, and each mutation goes out once.
     expect("INSERT requests", &s.requests(StatementKind::Insert).len(), &1)?;
-    few_writes(&s.env.records())?;
-    completed(s, generations.new, 3).await?;
+    few_writes(s, &s.env.records())?;
+    completed(s, generations).await?;
     check_one_shot(&s.env.records())
 }
 
@@ -252,7 +255,7 @@ async fn dispatching_without_effect(s: &mut Stage, fault: Fault) -> Result<()> {
     let ids: BTreeSet<_> = requests.iter().map(|r| &r.statement.query_id).collect();
     expect("query_ids", &ids.len(), &2)?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     check_one_shot(&s.env.records())
 }
 
@@ -269,9 +272,9 @@ async fn cleanup_answers_lost(s: &mut Stage) -> Result<()> {
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     expect("answers dropped", &(rename.hits(), drop.hits()), &(1, 1))?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
-    s.expect_executed(1, 1, 1).await?;
-    completed(s, generations.new, 3).await?;
+    s.queued_one_swap().await?;
+    s.executed_one_swap().await?;
+    completed(s, generations).await?;
     only_retired_names_are_dropped(s).await?;
     check_one_shot(&s.env.records())
 }

@@ -1,7 +1,7 @@
 //! Publications that go well.
 
 use crate::case::{Case, case};
-use crate::looks::{CANDIDATE, TARGET};
+use crate::looks::{CANDIDATE, Generations, TARGET};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use k8s_openapi::api::events::v1::Event;
 use kube::Api;
@@ -17,19 +17,42 @@ use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 pub const CASES: &[Case] = &[
-    case("existing_target", 2, |s| Box::pin(existing_target(s))).by_default().on_foreign_servers(),
+    case("existing_target", 2, |s| Box::pin(existing_target(s))).by_default().on_foreign_servers().dropping(),
     case("absent_target", 2, |s| Box::pin(absent_target(s))).by_default().on_foreign_servers(),
     case("empty_candidate", 2, |s| Box::pin(empty_candidate(s))).on_foreign_servers(),
-    case("three_members", 3, |s| Box::pin(existing_target(s))),
-    case("events_are_told_once", 2, |s| Box::pin(events_are_told_once(s))),
-    case("queued_in_order", 2, |s| Box::pin(queued_in_order(s))),
+    case("three_members", 3, |s| Box::pin(existing_target(s))).dropping(),
+    case("events_are_told_once", 2, |s| Box::pin(events_are_told_once(s))).dropping(),
+    case("queued_in_order", 2, |s| Box::pin(queued_in_order(s))).dropping(),
 ];
 
-/// The desired generation is the target, alone, on every member; and the record says so, one version for each write of it
-/// (a late answer costs a write more).
-pub async fn completed(s: &Stage, desired: Uuid, epoch: u64) -> Result<()> {
-    let live = BTreeMap::from([(TARGET.to_owned(), desired)]);
-    s.expect_tables(&vec![live; s.env.cluster.members.len()]).await?;
+/// A member's tables without the old one, which must have a retired name unless the case drops it.
+pub async fn beside_the_old_table(s: &Stage, member: usize, old: Uuid) -> Result<BTreeMap<String, Uuid>> {
+    let tables = s.tables_of(member).await?.into_iter();
+    let (retired, others): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        tables.partition(|(name, _)| name.starts_with("orders__retired_"));
+    let kept = if s.env.drops_old_tables { vec![] } else { vec![old] };
+    expect(&format!("retired tables of member {member}"), &Vec::from_iter(retired.into_values()), &kept)?;
+    Ok(others)
+}
+
+/// Every member has the new generation as its target, and no other table than the retained one.
+pub async fn swapped(s: &Stage, generations: Generations) -> Result<()> {
+    let live = BTreeMap::from([(TARGET.to_owned(), generations.new)]);
+    for member in 0..s.env.cluster.members.len() {
+        let tables = beside_the_old_table(s, member, generations.old).await?;
+        expect(&format!("tables of member {member}"), &tables, &live)?;
+    }
+    Ok(())
+}
+
+/// The tables are swapped, and the record says so.
+pub async fn completed(s: &Stage, generations: Generations) -> Result<()> {
+    swapped(s, generations).await?;
+    recorded(s, generations.new, 2 + u64::from(s.env.drops_old_tables)).await
+}
+
+/// The record has completed, with one version for each write of it (a late answer costs a write more).
+async fn recorded(s: &Stage, desired: Uuid, epoch: u64) -> Result<()> {
     let slot = s.slot().await?;
     let (phase, bound) = (slot.phase.as_str(), slot.desired().to_string());
     expect("phase and epoch in Keeper", &(phase, slot.dispatch_epoch), &("COMPLETED", epoch))?;
@@ -53,18 +76,18 @@ async fn existing_target(s: &mut Stage) -> Result<()> {
     expect("EXCHANGE entries in Keeper", &s.entries("EXCHANGE").await?, &1)?;
     expect("RENAME entries in Keeper", &s.entries("RENAME").await?, &1)?;
     expect("DROP entries in Keeper", &s.entries("DROP").await?, &1)?;
-    s.expect_executed(1, 1, 1).await?;
-    completed(s, generations.new, 3).await?;
+    s.executed_one_swap().await?;
+    completed(s, generations).await?;
     let records = s.env.records();
     check_one_shot(&records)?;
     expect("distributed statements", &dispatches(&records, None).len(), &3)?;
-    within_budget(&records)
+    within_budget(s, &records)
 }
 
 /// 5 writes of the authority, a scan before the swap (N-7) and one for each statement.
 /// N-8 may add a listing of the queue, or a probe. Late answers, of a busy member say, cost more.
-pub fn within_budget(records: &[Record]) -> Result<()> {
-    let late = few_writes(records)?;
+fn within_budget(s: &Stage, records: &[Record]) -> Result<()> {
+    let late = few_writes(s, records)?;
     expect(
         "queue scans, unless an answer was late",
         &(late || (4..=6).contains(&queue_scans(records).len())),
@@ -78,11 +101,12 @@ pub fn was_late(records: &[Record]) -> bool {
     !dispatches(records, None).iter().all(in_time)
 }
 
-/// The writes alone; whether an answer was late.
-pub fn few_writes(records: &[Record]) -> Result<bool> {
+/// The writes alone, of which one is for the DROP; whether an answer was late.
+pub fn few_writes(s: &Stage, records: &[Record]) -> Result<bool> {
     let late = was_late(records);
     let writes = authority_mutations(records).len();
-    let kept = if late { (5..=9).contains(&writes) } else { writes == 5 };
+    let least = 4 + usize::from(s.env.drops_old_tables);
+    let kept = if late { (least..=least + 4).contains(&writes) } else { writes == least };
     expect(&format!("{writes} writes, late answers: {late}"), &kept, &true)?;
     Ok(late)
 }
@@ -270,7 +294,9 @@ async fn absent_target(s: &mut Stage) -> Result<()> {
     expect("RENAME entries in Keeper", &s.entries("RENAME").await?, &1)?;
     expect("DROP entries in Keeper", &s.entries("DROP").await?, &0)?;
     s.expect_executed(0, 1, 0).await?;
-    completed(s, new, 1).await
+    let live = BTreeMap::from([(TARGET.to_owned(), new)]);
+    s.expect_tables(&[live.clone(), live]).await?;
+    recorded(s, new, 1).await
 }
 
 async fn empty_candidate(s: &mut Stage) -> Result<()> {

@@ -3,11 +3,12 @@
 use crate::case::{Case, case};
 use crate::looks::{CANDIDATE, Generations, Story, TARGET, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
+use crate::swap::basics::beside_the_old_table;
+use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::evidence::check_one_shot;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Door, Fault, StatementKind};
-use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use uuid::Uuid;
@@ -51,7 +52,9 @@ async fn exchanged_by_hand(s: &mut Stage) -> Result<()> {
 /// The same where a member was away from the beginning, so that nothing could be admitted yet.
 // proves: D-1, G-3
 async fn exchanged_without_a_member(s: &mut Stage) -> Result<()> {
-    s.tables(true, 5).await?;
+    // In this order, X-5 and X-6 have nothing against the exchanged tables.
+    s.tables(false, 5).await?;
+    s.env.cluster.table_with_rows(&s.database, TARGET, 3, 0).await?;
     let generations = s.generations().await?;
     s.env.proxies[1].door(Door::Closed).await?;
     let mut object = s.publication(5).manifest();
@@ -95,7 +98,7 @@ async fn another_server(s: &mut Stage) -> Result<()> {
     s.env.wait_cluster_ready(SOON).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     check_one_shot(&s.env.records())
 }
 
@@ -150,9 +153,13 @@ where
     Ok((story, before))
 }
 
-/// Another table of the same shape under this name, on every member, without the queue.
-async fn replace(s: &Stage, name: &str, rows: u64) -> Result<()> {
-    s.env.cluster.table_with_rows(&s.database, OTHER, rows, 500).await?;
+/// Another table of the same shape. One that will be the target must be older than the candidate.
+async fn create_other(s: &Stage, rows: u64) -> Result<()> {
+    s.env.cluster.table_with_rows(&s.database, OTHER, rows, 500).await
+}
+
+/// Gives the other table this name, on every member, without the queue.
+async fn replace(s: &Stage, name: &str) -> Result<()> {
     for member in 0..s.env.cluster.members.len() {
         replace_on(s, member, name).await?;
     }
@@ -168,8 +175,17 @@ async fn replace_on(s: &Stage, member: usize, name: &str) -> Result<()> {
 /// Equal in all but identity: released; then admission begins anew, with what is there now, under a new fence.
 // proves: D-1, C-10, H-3, S11
 async fn replaced_after_prepared(s: &mut Stage, name: &'static str) -> Result<()> {
-    let rows = if name == CANDIDATE { 5 } else { 3 };
-    let (story, before) = released_when(s, true, 5, async |s, _| replace(s, name, rows).await).await?;
+    if name == TARGET {
+        create_other(s, 3).await?;
+    }
+    let other_target = s.tables_of(0).await?.get(OTHER).copied();
+    let change = async |s: &Stage, _| {
+        if name == CANDIDATE {
+            create_other(s, 5).await?;
+        }
+        replace(s, name).await
+    };
+    let (story, before) = released_when(s, true, 5, change).await?;
     let released = s.slot().await?;
     let told = story.told("IDENTITY_DRIFT").await?;
     let role = if name == CANDIDATE { "candidate:" } else { "target:" };
@@ -179,9 +195,9 @@ async fn replaced_after_prepared(s: &mut Stage, name: &'static str) -> Result<()
     let slot = s.slot().await?;
     expect("the same operation", &slot.operation_id, &released.operation_id)?;
     expect("a new fence", &(slot.fence_token != released.fence_token), &true)?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     // The table that PREPARED had bound was neither published nor dropped.
-    let tables = s.tables_of(0).await?;
+    let tables = beside_the_old_table(s, 0, other_target.unwrap_or(before.old)).await?;
     let kept = if name == CANDIDATE { before.new } else { before.old };
     expect("the table that was there first", &tables.get(OTHER), &Some(&kept))?;
     let live = tables.get(TARGET).copied().context("target")?;
@@ -193,7 +209,11 @@ async fn replaced_after_prepared(s: &mut Stage, name: &'static str) -> Result<()
 /// Another candidate with other rows: released, and not admitted again.
 // proves: D-1, C-10, B-8
 async fn candidate_emptied_after_prepared(s: &mut Stage) -> Result<()> {
-    let (story, before) = released_when(s, true, 5, async |s, _| replace(s, CANDIDATE, 0).await).await?;
+    let change = async |s: &Stage, _| {
+        create_other(s, 0).await?;
+        replace(s, CANDIDATE).await
+    };
+    let (story, before) = released_when(s, true, 5, change).await?;
     let told = story.told("ROW_COUNT_MISMATCH").await?;
     let message = text(&told["error"]["message"]);
     expect(message, &message.contains("replica 1"), &true)?;
@@ -203,15 +223,17 @@ async fn candidate_emptied_after_prepared(s: &mut Stage) -> Result<()> {
     expect("target", &s.tables_of(1).await?.get(TARGET), &Some(&before.old))
 }
 
-/// Bound as absent, then somebody creates it: a RENAME would fail, an EXCHANGE was not bound.
+/// Bound as absent, then somebody gives a table that name: a RENAME would fail, an EXCHANGE was not bound.
 // proves: D-1, C-10
 async fn target_appears_after_prepared(s: &mut Stage) -> Result<()> {
-    let appear = async |s: &Stage, _| s.env.cluster.table_with_rows(&s.database, TARGET, 3, 0).await;
+    create_other(s, 3).await?;
+    let rename = format!("RENAME TABLE {0}.{OTHER} TO {0}.{TARGET}", s.database);
+    let appear = async |s: &Stage, _| s.env.cluster.sql_everywhere(&rename).await;
     let (story, before) = released_when(s, false, 5, appear).await?;
     story.told("IDENTITY_DRIFT").await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     expect("target", &s.tables_of(1).await?.get(TARGET), &Some(&before.new))
 }
 
@@ -219,7 +241,7 @@ async fn target_appears_after_prepared(s: &mut Stage) -> Result<()> {
 // proves: D-1, C-10, B-7
 async fn candidate_replaced_on_one_member(s: &mut Stage) -> Result<()> {
     let change = async |s: &Stage, _| {
-        s.env.cluster.table_with_rows(&s.database, OTHER, 5, 500).await?;
+        create_other(s, 5).await?;
         replace_on(s, 1, CANDIDATE).await
     };
     let (story, before) = released_when(s, true, 5, change).await?;
@@ -232,12 +254,8 @@ async fn candidate_replaced_on_one_member(s: &mut Stage) -> Result<()> {
     replace_on(s, 1, CANDIDATE).await?;
     s.nudge().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
-    s.expect_entries(1, 1, 1).await?;
-    let tables = s.tables_of(1).await?;
-    let names: BTreeMap<_, _> = tables.iter().filter(|(name, _)| *name != OTHER).collect();
-    if names == BTreeMap::from([(&TARGET.to_owned(), &before.new)]) {
-        Ok(())
-    } else {
-        Err(Error::other("tables of member 1", format!("{tables:?}")))
-    }
+    s.queued_one_swap().await?;
+    let mut tables = beside_the_old_table(s, 1, before.old).await?;
+    tables.remove(OTHER);
+    expect("tables of member 1", &tables, &BTreeMap::from([(TARGET.to_owned(), before.new)]))
 }

@@ -21,7 +21,7 @@ pub const CASES: &[Case] = &[
     case("one_member_fails", 2, |s| Box::pin(one_member_fails(s))).by_default().on_foreign_servers(),
     case("one_of_three_fails", 3, |s| Box::pin(one_member_fails(s))),
     case("all_members_fail", 2, |s| Box::pin(all_members_fail(s))).on_foreign_servers(),
-    case("drop_fails_on_one_member", 2, |s| Box::pin(drop_fails_on_one_member(s))),
+    case("drop_fails_on_one_member", 2, |s| Box::pin(drop_fails_on_one_member(s))).dropping(),
     case("member_runs_it_twice", 2, |s| Box::pin(member_runs_it_twice(s))),
     case("member_reverts_before_cleanup", 2, |s| Box::pin(member_reverts_before_cleanup(s)))
         .on_foreign_servers(),
@@ -63,7 +63,7 @@ async fn succeeds_with_one_exchange(s: &Stage) -> Result<()> {
     s.exchange_ends().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     expect("EXCHANGE requests", &s.requests(StatementKind::Exchange).len(), &1)?;
     check_one_shot(&s.env.records())
 }
@@ -164,7 +164,7 @@ async fn member_killed(s: &mut Stage) -> Result<()> {
     s.expect_entries(1, 0, 0).await?;
     s.env.restart_member(last).await?;
     succeeds_with_one_exchange(s).await?;
-    s.expect_executed(1, 1, 1).await?;
+    s.executed_one_swap().await?;
     let object = s.env.publication(SPACE, &s.name()).await?;
     expect("the original entry", &object["status"]["publication"]["entry"], &bound)
 }
@@ -248,7 +248,7 @@ async fn drop_fails_on_one_member(s: &mut Stage) -> Result<()> {
     let before = s.own_entries().await?.len();
     s.forget().await?;
     expect("entries", &s.own_entries().await?.len(), &before)?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     let live = BTreeMap::from([(TARGET.to_owned(), generations.new)]);
     expect("tables of member 0", &s.tables_of(0).await?, &live)?;
     expect("predecessor on member 1", &retired(&s.tables_of(1).await?), &Some(generations.old))?;

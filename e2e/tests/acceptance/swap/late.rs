@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 pub const CASES: &[Case] = &[
     case("exchange_arrives_late", 2, |s| Box::pin(exchange_arrives_late(s))).on_foreign_servers(),
-    case("retire_arrives_late", 2, |s| Box::pin(retire_arrives_late(s))).on_foreign_servers(),
+    case("retire_arrives_late", 2, |s| Box::pin(retire_arrives_late(s))).on_foreign_servers().dropping(),
 ];
 
 /// With a statement timeout of 1 s a missing entry counts as missing after 46 s.
@@ -52,7 +52,7 @@ async fn exchange_arrives_late(s: &mut Stage) -> Result<()> {
     s.exchange_ends().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     expect("EXCHANGE requests", &s.requests(StatementKind::Exchange).len(), &1)?;
     check_one_shot(&s.env.records())
 }
@@ -69,7 +69,7 @@ async fn retire_arrives_late(s: &mut Stage) -> Result<()> {
     expect("waited for the first retire", &(begun.elapsed() >= MISSING), &true)?;
     expect("epochs", &object["status"]["dispatchEpoch"], &serde_json::json!(4))?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     only_retired_names_are_dropped(s).await?;
     let retires = s.requests(StatementKind::Rename);
     let names: Vec<_> = retires.iter().filter_map(|r| retired_name(&r.statement.text)).collect();

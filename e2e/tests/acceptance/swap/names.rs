@@ -8,7 +8,7 @@ use publication_e2e::evidence::check_one_shot;
 use publication_e2e::manifests::Publication;
 use std::collections::BTreeSet;
 
-pub const CASES: &[Case] = &[case("hostile_names", 2, |s| Box::pin(hostile_names(s)))];
+pub const CASES: &[Case] = &[case("hostile_names", 2, |s| Box::pin(hostile_names(s))).dropping()];
 
 const ROWS: u64 = 5;
 /// The longest that leaves room for `__retired_` and its 16 digits: K02's limit is on escaped bytes of both names.

@@ -15,12 +15,12 @@ use serde_json::{Value, json};
 use zookeeper_client::{Acls, CreateMode};
 
 pub const CASES: &[Case] = &[
-    case("refusal_of_the_exchange_with_every_listed_code", 2, |s| Box::pin(exchange_refused(s))),
-    case("refusal_of_cleanup_statements", 2, |s| Box::pin(cleanup_refused(s))),
+    case("refusal_of_the_exchange_with_every_listed_code", 2, |s| Box::pin(exchange_refused(s))).dropping(),
+    case("refusal_of_cleanup_statements", 2, |s| Box::pin(cleanup_refused(s))).dropping(),
     case("refusal_115_comes_before_the_queue_and_201_after", 2, |s| Box::pin(before_or_after(s))),
     case("refusal_relayed_from_a_host_never_releases", 2, |s| Box::pin(relayed(s))),
-    case("refusal_to_swap_while_the_queue_is_unreadable", 2, |s| Box::pin(unreadable_queue(s))),
-    case("refusal_by_one_host_makes_cleanup_back_off", 2, |s| Box::pin(cleanup_backs_off(s))),
+    case("refusal_to_swap_while_the_queue_is_unreadable", 2, |s| Box::pin(unreadable_queue(s))).dropping(),
+    case("refusal_by_one_host_makes_cleanup_back_off", 2, |s| Box::pin(cleanup_backs_off(s))).dropping(),
 ];
 
 const NO_CLUSTER_GRANT: &str = "REVOKE CLUSTER ON *.* FROM publisher";

@@ -9,7 +9,8 @@ use publication_e2e::kubernetes::Kind;
 use publication_e2e::proxy::{Fault, StatementKind};
 use serde_json::{Value, json};
 
-pub const CASES: &[Case] = &[case("requested_at_survives_restarts", 2, |s| Box::pin(survives_restarts(s)))];
+pub const CASES: &[Case] =
+    &[case("requested_at_survives_restarts", 2, |s| Box::pin(survives_restarts(s))).dropping()];
 
 async fn request(s: &Stage, at: &str) -> Result<()> {
     let patch = json!({"metadata": {"annotations": {"clickhouse.dpone.dev/requestedAt": at}}});
@@ -30,7 +31,7 @@ async fn survives_restarts(s: &mut Stage) -> Result<()> {
     s.env.publish(&s.publication(5)).await?;
     let object = s.blocked("CLEANUP_BLOCKED").await?;
     expect("rule", &object["status"]["error"]["rule"], &json!("G-4"))?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
 
     // The operator dies after the retry has failed on the servers, and before it can acknowledge the request.
     s.env.fail_next(StatementKind::Drop, &[1])?;

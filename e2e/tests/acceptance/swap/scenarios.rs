@@ -15,7 +15,8 @@ pub const CASES: &[Case] = &[
     case("no_doubtful_evidence_reaches_cleanup", 2, |s| Box::pin(every_doubt(s)))
         .by_default()
         .on_foreign_servers(),
-    case("no_doubtful_evidence_reaches_the_drop", 2, |s| Box::pin(every_doubt_of_the_retirement(s))),
+    case("no_doubtful_evidence_reaches_the_drop", 2, |s| Box::pin(every_doubt_of_the_retirement(s)))
+        .dropping(),
 ];
 
 /// A system table, shown otherwise, in what one identity or the inventory is made of and in nothing else.
@@ -103,8 +104,8 @@ async fn every_drift(s: &mut Stage) -> Result<()> {
         s.env.operator(0)?.restart().await?;
         s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
         s.published(5).await?;
-        s.expect_entries(1, 1, 1).await?;
-        s.expect_executed(1, 1, 1).await?;
+        s.queued_one_swap().await?;
+        s.executed_one_swap().await?;
     }
     check_one_shot(&s.env.records())
 }
@@ -236,8 +237,8 @@ async fn every_doubt(s: &mut Stage) -> Result<()> {
     s.nudge().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
-    s.expect_executed(1, 1, 1).await?;
+    s.queued_one_swap().await?;
+    s.executed_one_swap().await?;
     check_one_shot(&s.env.records())
 }
 
@@ -272,8 +273,8 @@ async fn every_doubt_of_the_retirement(s: &mut Stage) -> Result<()> {
     s.nudge().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
-    s.expect_executed(1, 1, 1).await?;
+    s.queued_one_swap().await?;
+    s.executed_one_swap().await?;
     check_one_shot(&s.env.records())
 }
 

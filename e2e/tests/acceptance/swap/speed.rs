@@ -9,9 +9,10 @@ use crate::swap::basics::was_late;
 use publication_e2e::error::Context;
 use publication_e2e::evidence::{QUEUE_IN_KEEPER, QUEUE_TABLE, check_one_shot, most_clauses};
 use publication_e2e::keeper::DDL_QUEUE;
-use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, merge};
 use publication_e2e::proxy::{Fault, FaultProxy, Record, StatementKind};
 use publication_e2e::{Error, Result};
+use serde_json::json;
 use std::collections::BTreeSet;
 
 pub const CASES: &[Case] = &[
@@ -68,7 +69,7 @@ impl Stage {
         let keeper_requests = self.env.keeper_requests().await? - before;
         let cost = Cost { records: self.env.records(), round_trips: trips.end(), keeper_requests };
         check_one_shot(&cost.records)?;
-        self.expect_executed(1, 1, 1).await?;
+        self.executed_one_swap().await?;
         Ok(cost)
     }
 
@@ -110,7 +111,7 @@ async fn budget(s: &mut Stage) -> Result<()> {
     expect("reads of the system table", &reads(&short.records, QUEUE_TABLE), &0)?;
     let connections: BTreeSet<_> =
         short.records.iter().map(|record| (record.member, record.connection)).collect();
-    // One for each of the 8 writes and statements, one after each, and one to each member. The rest is room for races.
+    // One for each of the 6 writes and statements, one after each, and one to each member. The rest is room for races.
     at_most("connections", connections.len(), 28)?;
 
     // The operator has seen none of these entries, so each attempt includes a listing of the whole queue.
@@ -211,8 +212,8 @@ async fn doubts_in_keeper(s: &mut Stage) -> Result<()> {
     s.nudge().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
-    s.expect_executed(1, 1, 1).await
+    s.queued_one_swap().await?;
+    s.executed_one_swap().await
 }
 
 /// The first read after the statement asks only for the entry that follows those it knows.
@@ -245,9 +246,11 @@ async fn doctor_says(s: &Stage, part: &str) -> Result<()> {
     expect(&format!("{part} in {said}"), &said.contains(part), &true)
 }
 
-/// The right is lost after a probe, and is then missing at the next one.
+/// The right is lost after a probe, and is then missing at the next one. cannot do without it.
 // proves: N-8
 async fn without_the_right(s: &mut Stage) -> Result<()> {
+    let unchecked = json!({"spec": {"staleCandidates": "Allow", "targetWrites": "Allow"}});
+    s.platform(|cluster| merge(cluster, &unchecked)).await?;
     s.prove_keeper().await?;
     doctor_says(s, "read through system.zookeeper at /clickhouse/task_queue/ddl").await?;
     s.env.cluster.sql_everywhere("REVOKE SELECT ON system.zookeeper FROM publisher").await?;

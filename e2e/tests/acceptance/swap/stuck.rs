@@ -70,7 +70,7 @@ async fn goes_through(s: &Stage) -> Result<()> {
     s.exchange_ends().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.expect_entries(1, 1, 1).await?;
+    s.queued_one_swap().await?;
     expect("EXCHANGE requests", &s.requests(StatementKind::Exchange).len(), &1)?;
     let object = s.env.publication(SPACE, &s.name()).await?;
     expect("cause in the end", &object["status"]["cause"], &Value::Null)?;

@@ -73,7 +73,9 @@ async fn upgrade(lane: Lane) {
     publish(&env, 3, "Succeeded").await;
     assert_eq!(env.cluster.counts("shop", "lost").await.unwrap(), [7, 7]);
     for member in &env.cluster.members {
-        assert_eq!(member.rows("SHOW TABLES FROM shop").await.unwrap(), [["lost"]]);
+        let tables = member.rows("SHOW TABLES FROM shop").await.unwrap().concat();
+        let is_kept = tables.len() == 2 && tables[1].starts_with("lost__retired_");
+        assert!(tables[0] == "lost" && is_kept, "{tables:?}");
     }
     let slots = env.slots().await.unwrap();
     assert_eq!((slots.len(), &slots[0].payload["schema"]), (1, &json!(2)));

@@ -7,7 +7,7 @@ use publication_e2e::dbt::{Project, Run};
 use publication_e2e::{Environment, Result};
 use serde_json::{Value, json};
 
-use super::{publications, set_source, start, waiting};
+use super::{NOT_RETAINED, publications, set_source, start, waiting};
 
 const PROJECT: &str = "e2e/tests/recipes/waiting/compared";
 /// Published as whole tables in every build. `_eu.daily` is in another database.
@@ -222,12 +222,12 @@ impl Pair {
         targets
     }
 
-    /// Everything in the project's databases. Replicas first catch up, except those of the tables in `as_they_are`.
+    /// Everything in the project's databases but the old tables. Replicas first catch up, except those of the tables in `as_they_are`.
     async fn contents(&self, project: &Project, as_they_are: &[&str]) -> Result<Contents> {
         let members = &self.env.cluster.members;
         let list = format!(
             "SELECT database, name, engine, replaceAll(create_table_query, '{0}', 'DB') FROM system.tables \
-             WHERE startsWith(database, '{0}')",
+             WHERE startsWith(database, '{0}') AND {NOT_RETAINED}",
             project.name
         );
         let tables = try_join_all(members.iter().map(|member| member.rows(&list))).await?;

@@ -10,7 +10,7 @@ use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Result, manifests};
 use serde_json::{Value, json};
 
-use super::{publications, set_source, start, waiting};
+use super::{publications, set_source, start_with, waiting};
 
 const DATABASE: &str = "shop_guarded";
 const WITHIN: Duration = Duration::from_secs(300);
@@ -27,7 +27,11 @@ struct Shop {
 
 impl Shop {
     async fn start() -> Result<Self> {
-        let env = start(1).await?;
+        Self::start_with(false).await
+    }
+
+    async fn start_with(drops_old_tables: bool) -> Result<Self> {
+        let env = start_with(1, drops_old_tables).await?;
         env.cluster.create_database(DATABASE).await?;
         set_source(&env, "customers", "SELECT number AS id FROM numbers(3)").await?;
         let project = Project::packaged(&env, DATABASE, "e2e/tests/recipes/waiting/guarded").await?;
@@ -217,7 +221,8 @@ pub async fn bad_rows_do_not_go_live() -> Result<()> {
         assert_eq!(shop.live(model).await?, (10, 3), "{model}");
     }
     // Runs for different partitions may overlap, so their candidates stay for a day.
-    let left = shop.tables("__").await?;
+    let mut left = shop.tables("__").await?;
+    left.retain(|table| !table.contains("__retired_"));
     assert!(left.len() == 2 && left.iter().all(|table| table.starts_with("partitioned__part_")), "{left:?}");
     Ok(())
 }
@@ -265,7 +270,8 @@ pub async fn an_abandoned_request_does_not_go_live() -> Result<()> {
 }
 
 pub async fn faults_leave_no_wrong_table() -> Result<()> {
-    let mut shop = Shop::start().await?;
+    // No old table is kept, so that any table that is left in the end is a defect.
+    let mut shop = Shop::start_with(true).await?;
     shop.stage(0, false).await?;
     assert!(shop.build("--select struck").await?.succeeded);
     let faults = [

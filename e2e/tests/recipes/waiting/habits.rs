@@ -1,7 +1,7 @@
 //! What projects commonly do, on the project `habits/`. Each builds, or fails without a trace and with advice that works.
 
 use super::guards::assert_failed;
-use super::{start, waiting};
+use super::{NOT_RETAINED, start, waiting};
 use publication_e2e::dbt::{Project, Run};
 use publication_e2e::{Environment, Result};
 
@@ -35,6 +35,37 @@ async fn create_readers(env: &Environment, [events, logs, hits]: [&str; 3]) -> R
     Ok(())
 }
 
+/// The model gains a column, for which the package would drop the view on it if that could lift the refusal.
+async fn a_materialized_view_needs_its_risk_accepted(env: &Environment, project: &Project) -> Result<()> {
+    let build_with = async |meta: &str, columns: &str| {
+        let config = format!("config(materialized='table', order_by='run', meta={meta})");
+        project.write("models/watched.sql", &format!("{{{{ {config} }}}} select {columns}"))?;
+        build(project, 3, "--select watched+").await
+    };
+    let view = "{{ config(materialized='view') }} select * from {{ ref('watched') }}";
+    project.write("models/watched_view.sql", view)?;
+    let run = build_with("{}", "1 as run").await?;
+    assert!(run.succeeded, "{}", run.output);
+    for statement in [
+        "CREATE TABLE shop_raw.seen (run UInt8) ENGINE = Null".to_owned(),
+        format!(
+            "CREATE MATERIALIZED VIEW shop_raw.watcher TO shop_raw.seen AS SELECT run FROM {DATABASE}.watched"
+        ),
+    ] {
+        env.cluster.sql_everywhere(&statement).await?;
+    }
+
+    let before = env.cluster.generation(0, DATABASE, "watched_view").await?;
+    let run = build_with("{}", "2 as run, 7 as added").await?;
+    let message = assert_failed(&run, "watched", "meta={'publication_accept': ['StaleViews']}");
+    assert!(message.contains("shop_raw.watcher") && message.contains("is unchanged"), "{message}");
+    assert_eq!(env.cluster.generation(0, DATABASE, "watched_view").await?, before);
+    assert_rows(env, &run, &[("SELECT * FROM watched_view", "1")]).await?;
+
+    let run = build_with("{'publication_accept': ['StaleViews']}", "2 as run, 7 as added").await?;
+    assert_rows(env, &run, &[("SELECT * FROM watched_view", "2 7")]).await
+}
+
 pub async fn common_habits_build_or_fail_with_a_way_out() -> Result<()> {
     const READERS: &str = "SELECT run FROM all_events UNION ALL SELECT run FROM all_logs UNION ALL SELECT run FROM shop_raw.all_hits";
     let env = start(1).await?;
@@ -66,7 +97,10 @@ pub async fn common_habits_build_or_fail_with_a_way_out() -> Result<()> {
     ] {
         assert_failed(&run, model, advice);
     }
-    let left = "SELECT extract(name, '(.*)__') FROM system.tables WHERE database = currentDatabase() AND position(name, '__') AND name != 'history__dbt_tmp' ORDER BY name";
+    let left = format!(
+        "SELECT extract(name, '(.*)__') FROM system.tables WHERE database = currentDatabase() \
+         AND position(name, '__') AND name != 'history__dbt_tmp' AND {NOT_RETAINED} ORDER BY name"
+    );
     let expected = [
         (READERS, "1 1 1"),
         ("SELECT run, middle FROM widened ORDER BY run", "1 0 2 7"),
@@ -74,7 +108,7 @@ pub async fn common_habits_build_or_fail_with_a_way_out() -> Result<()> {
         ("SELECT * FROM narrowed", "1 7 1"),
         ("SELECT * EXCEPT '^dbt_' FROM history", "1 1"),
         ("SELECT * FROM aggregated", "1 a 2"),
-        (left, "history stored"),
+        (left.as_str(), "history stored"),
     ];
     assert_rows(&env, &run, &expected).await?;
     let failures = format!("SELECT * FROM {DATABASE}_dbt_test__audit.unique_stored_id");
@@ -89,6 +123,8 @@ pub async fn common_habits_build_or_fail_with_a_way_out() -> Result<()> {
     assert_rows(&env, &run, &[(READERS, "3 3 3"), ("SELECT run FROM fixed_path ORDER BY run", "1 3")])
         .await?;
     assert_rows(&env, &run, &[("SELECT run, added FROM history ORDER BY run", "1 0 3 7")]).await?;
+
+    a_materialized_view_needs_its_risk_accepted(&env, &project).await?;
 
     project.write("macros/own.sql", "{% macro clickhouse__add_columns() %}{% endmacro %}")?;
     let run = build(&project, 4, "--select names widened").await?;

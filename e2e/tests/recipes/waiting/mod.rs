@@ -8,7 +8,7 @@ mod losses;
 use futures::future::LocalBoxFuture;
 use kube::api::ListParams;
 use libtest_mimic::Trial;
-use publication_e2e::cluster::Lane;
+use publication_e2e::cluster::{Lane, PUBLISHER};
 use publication_e2e::dbt::{self, NAMESPACE};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::{Environment, Options, Result, trial};
@@ -22,6 +22,9 @@ macro_rules! case {
         (concat!("waiting::", stringify!($function)), || Box::pin($module::$function()))
     };
 }
+
+/// A condition on `system.tables` that leaves out the old tables, which the operator drops in the background.
+const NOT_RETAINED: &str = "NOT match(name, '__retired_[0-9a-f]+$')";
 
 const CASES: &[Case] = &[
     case!(comparison::equals_plain_dbt_on_one_shard),
@@ -48,10 +51,16 @@ pub fn trials(runtime: &Handle, full: bool) -> Vec<Trial> {
 
 /// With the database `shop_raw` for the sources.
 async fn start(shards: usize) -> Result<Environment> {
+    start_with(shards, false).await
+}
+
+async fn start_with(shards: usize, drops_old_tables: bool) -> Result<Environment> {
     let mut env =
         Environment::start(Options { name: "waiting".into(), shards, ..Options::default() }).await?;
-    let mut cluster = env.publication_cluster();
-    cluster["spec"]["targetWrites"] = "Refuse".into();
+    env.drops_old_tables = drops_old_tables;
+    // For the twin that keeps replaced partitions.
+    env.cluster.sql_everywhere(&format!("GRANT TABLE ENGINE ON ReplicatedMergeTree TO {PUBLISHER}")).await?;
+    let cluster = env.publication_cluster();
     dbt::serve_requests(&mut env, cluster).await?;
     env.cluster.create_database("shop_raw").await?;
     Ok(env)

@@ -33,6 +33,8 @@ pub struct ReplicaActivity {
     pub triggers: Vec<(TableName, TableName)>,
     /// Tables with such a view that got an insert in the last seconds. Short inserts are rarely seen running.
     pub just_written: Vec<TableName>,
+    /// The writes that no process list shows.
+    pub background: Vec<BackgroundWrite>,
     /// Name and value of the [`super::DDL_SETTINGS`] in the operator's session.
     pub settings: Vec<(String, String)>,
 }
@@ -49,6 +51,7 @@ impl ReplicaActivity {
             hidden: Vec::new(),
             triggers: Vec::new(),
             just_written: Vec::new(),
+            background: Vec::new(),
             settings: Vec::new(),
         }
     }
@@ -67,6 +70,32 @@ pub struct RunningQuery {
     pub head: String,
     /// The `remote(…)` or `cluster(…)` call of an `INSERT INTO FUNCTION`, else empty.
     pub function: String,
+    /// A row of the query log has none.
+    #[serde(skip)]
+    pub progress: QueryProgress,
+}
+
+/// What a running query has done so far.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub struct QueryProgress {
+    pub elapsed_ms: u64,
+    /// It writes a batch of asynchronous inserts.
+    pub is_flush: bool,
+    /// It has queued an asynchronous insert, and writes nothing itself.
+    pub awaits_flush: bool,
+    /// A table has delayed it.
+    pub has_slept: bool,
+    /// It has a `parts_to_delay_insert` of its own, which overrides that of a table.
+    pub ignores_delay: bool,
+}
+
+/// The flush of a Buffer table, or the cycle of a Kafka table.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct BackgroundWrite {
+    pub table: TableName,
+    pub is_kafka: bool,
+    /// It stays the same until the write has ended.
+    pub id: String,
 }
 
 impl fmt::Debug for RunningQuery {

@@ -9,13 +9,17 @@ mod facts;
 mod feeders;
 mod inlets;
 mod profile;
+mod under_way;
 mod writers;
 
 pub(crate) use destination::{after_destination, altered, table_of_call};
-pub use facts::{ActivityAnswer, Forwarder, QueuedInsert, ReplicaActivity, RunningQuery};
+pub use facts::{
+    ActivityAnswer, BackgroundWrite, Forwarder, QueryProgress, QueuedInsert, ReplicaActivity, RunningQuery,
+};
 pub(crate) use feeders::feeders;
 pub(crate) use inlets::Inlets;
 pub use profile::{DDL_SETTINGS, ddl_forbidden};
+pub(crate) use under_way::{Drain, Write, Writer, under_way};
 
 use crate::admission::preflight::hidden::hidden_definitions;
 use crate::observation::inventory::{Inventory, Replica};

@@ -11,7 +11,7 @@ use crate::types::text::printable;
 use std::collections::BTreeSet;
 
 /// Clients choose query ids, and a long one must not push the replica's name out of a status message.
-const ID_BYTES_MAX: usize = 80;
+pub(super) const ID_BYTES_MAX: usize = 80;
 
 const PAUSE_WRITERS: &str =
     "Pause the writers to the target until the publication has succeeded. The operator continues by itself.";
@@ -37,7 +37,7 @@ pub(super) fn findings(names: &Names, replicas: &[(String, &ReplicaActivity)]) -
     let view = view.filter(|_| !names.is_partial());
     let warnings = writing_to(&names.target).into_iter().map(|who| {
         let Some((_, TableName { database, table })) = view else {
-            let message = format!("target: written by {who}; rows that reach the old table are dropped with it");
+            let message = format!("target: written by {who}; rows that reach the old table are not in the new one");
             return Rule::N3.warns(ErrorCode::DependentsPresent, message).remedied(remedies::TARGET_WRITER);
         };
         let message = format!(

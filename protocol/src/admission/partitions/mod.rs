@@ -7,7 +7,8 @@ use super::{Admitted, Terms, read_failures};
 use crate::authority::read::AuthorityRead;
 use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::partitions::{Answering, unsettled};
-use crate::record::{Group, Mark, Partial, PartialStep, ReplicaTables, Retained};
+use crate::record::{Group, Guard, Mark, Partial, PartialStep, ReplicaTables, Retained};
+use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
@@ -29,7 +30,7 @@ const SHOWN_MAX: usize = 5;
 
 const ALTER_THE_TWIN: &str = "The target was altered after these partitions were retained. Run the same ALTER on the retained table that the message names, on every replica.";
 const SAME_STRUCTURE: &str = "Create the candidate with CREATE TABLE … AS the target, or use `publish --partition`. To change the structure, publish the whole table.";
-const COPYABLE: &str = "Publish the whole table once with {uuid} in its Keeper path, or with a disk from the server's configuration. Or publish the partitions alone, without retain.";
+const COPYABLE: &str = "Publish the whole table once with {uuid} in its Keeper path, or with a disk from the server's configuration. Only with targetWrites: Allow and retain.seconds: 0 do partitions need no such table.";
 const LIST_OR_DROP: &str = "Add these ids to partitions, or drop these partitions from the candidate.";
 const COMPARE_IDS: &str = "Compare with SELECT DISTINCT _partition_id FROM the table. To empty a partition, list it in emptyPartitions too.";
 const EMPTY_SHARD: &str =
@@ -104,6 +105,23 @@ pub fn shown<T: AsRef<str>>(ids: &[T]) -> String {
     }
 }
 
+/// What the group's replicas hold of a partition of the target now.
+pub(crate) fn mark(replicas: &[Answering<'_>], partition: &str) -> Mark {
+    let held = || replicas.iter().filter_map(|(_, its)| its.target.partitions.get(partition));
+    let rows = held().map(|parts| parts.rows).max().unwrap_or(0);
+    Mark { block: held().map(|parts| parts.highest).max(), rows, replaced: false }
+}
+
+/// A digest of the highest block numbers of these partitions in each group. Merges do not change it, nor does the order of the list.
+pub(crate) fn highest_blocks<'a>(partitions: &[String], groups: impl Iterator<Item = &'a [Mark]>) -> Digest {
+    let of_group =
+        |marks: &'a [Mark]| BTreeSet::from_iter(partitions.iter().zip(marks.iter().map(|mark| mark.block)));
+    let add = |all: Canonical, (id, block): (&String, Option<i64>)| {
+        all.text(id).number(block.unwrap_or(-1).cast_unsigned())
+    };
+    groups.flat_map(of_group).fold(Canonical::new("highest-blocks/v1"), add).digest()
+}
+
 /// T-1: a table that is a target itself would be dropped as a source. `read` is of the record under the candidate's name.
 pub(crate) fn is_a_target(names: &Names, read: &AuthorityRead) -> Option<Finding> {
     if read.rows.iter().any(|(_, row)| row.is_some()) {
@@ -160,13 +178,12 @@ impl<'a> Subject<'a> {
             return Err(findings);
         }
         let partitions = self.terms.partitions.list.clone();
-        let group = |(server, its): &Answering<'_>| Group {
-            shard: server.shard,
-            source: its.source.version(),
-            log_index: 0,
-            marks: vec![Mark::default(); partitions.len()],
+        let group = |replicas: &Vec<Answering<'_>>| {
+            let (server, its) = replicas.first()?;
+            let marks = partitions.iter().map(|id| mark(replicas, id)).collect();
+            Some(Group { shard: server.shard, source: its.source.version(), log_index: 0, marks })
         };
-        let groups = groups.iter().filter_map(|replicas| replicas.first()).map(group).collect();
+        let groups = groups.iter().filter_map(group).collect();
         Ok(Partial {
             partitions,
             retain_seconds: self.retain_seconds(),
@@ -176,13 +193,14 @@ impl<'a> Subject<'a> {
             groups,
             repeats: 0,
             error: None,
+            guard: self.terms.watches_writes().then(Guard::default),
             nonce: None,
         })
     }
 
-    /// S-4: a set can be reverted until it has ended.
+    /// A set can be reverted until it has ended (S-4), and late writes need a place (T-6).
     fn retain_seconds(&self) -> Option<u64> {
-        self.terms.retention.seconds.or(self.in_set.then_some(0))
+        self.terms.retention.seconds.or((self.in_set || self.terms.watches_writes()).then_some(0))
     }
 
     fn topology(&self, groups: &[Vec<&Replica>]) -> Option<Finding> {
@@ -281,8 +299,8 @@ impl<'a> Subject<'a> {
     fn unfit(&self, (replica, its): Answering<'_>) -> Option<Finding> {
         let (target, replica, limit) =
             (&self.names.target, self.inventory.name_of(replica), its.drop_bytes_max);
-        // Partitions that are retained are not dropped. Their limit is applied when they expire.
-        let drops = limit > 0 && self.terms.retention.seconds.is_none();
+        // The limit of partitions that are retained on purpose is applied when they expire.
+        let drops = limit > 0 && !self.terms.retention.is_on_purpose();
         if let Some((id, parts)) =
             its.target.partitions.iter().find(|(_, parts)| drops && parts.bytes > limit)
         {

@@ -97,6 +97,7 @@ fn a_refused_rollback_says_whether_to_list_partitions_and_which() {
             placed: false,
             rebuilt: false,
             rows_moved: false,
+            keeping: Default::default(),
         };
         assert_eq!(listing(listed).cannot_restore(&kept).map(|it| it.message).as_deref(), expected);
     }

@@ -10,15 +10,16 @@
 
 use super::breakage::Swap;
 use super::usage::{Usage, shown};
-use super::{Definition, DependentKind, ReplicaFacts};
+use super::{Definition, DependentKind, Grant, ReplicaFacts};
 use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
 use crate::sql::refreshable::Refreshable;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::Names;
+use crate::types::identity::{Names, RETIRED_INFIX};
 use crate::types::remedies;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,6 +36,21 @@ const POLICY_WAYS: &str = "Never drop the policy. With RowPolicy accepted it fil
 const NOT_IN_THE_WAY: &str =
     "This does not stop the publication. docs/reference/dependents.md says what happens to it.";
 const LATER_INSERTS: &str = "This does not stop the publication. A materialized view is not run for the published rows, so refill its table if it must match them.";
+
+const COVER_THE_POLICY: &str = "Create the policy on db.*, or grant its users single tables instead of db.* and accept RowPolicy. A publication can also keep no old table, with retain.seconds: 0.";
+const COVER_THE_REVOKE: &str = "Revoke it on the prefix too, as in ON db.table*, or grant single tables instead of db.*. A publication can also keep no old table, with retain.seconds: 0.";
+const BACKFILL_VIEWS: &str = "Accept StaleViews (--accept StaleViews), and afterwards run `backfill` on the view's table. Or publish that table together with this one, in a PublicationSet.";
+
+/// What this publication does, beside the swap, that its dependents have to bear.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Effects {
+    /// B-12: the old rows stay under a retired name.
+    pub(super) keeps_old_rows: bool,
+    /// N-10: the author has accepted that, or the rows are not new.
+    pub(super) may_leave_views_stale: bool,
+    /// N-10: the other tables of the set.
+    pub(super) also_published: Vec<TableName>,
+}
 
 /// How an object depends on a name. Orders and groups the findings.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +70,10 @@ enum Bar {
     Told,
     /// Stands against it until its kind is accepted.
     Accepted,
+    /// It does not cover the retained table, which stands against that until its kind is accepted. With the remedy.
+    Uncovered(&'static str),
+    /// A materialized view that is not run for the new rows. The platform must accept its kind, and the author the risk.
+    Stale,
     /// A server would refuse to rename the name.
     Refused,
     /// It would fail or give wrong rows afterwards. With the remedy.
@@ -72,10 +92,11 @@ pub(super) fn findings(
     accepted: &BTreeSet<DependentKind>,
     replicas: &[(String, &ReplicaFacts)],
     is_rebuild: bool,
+    effects: &Effects,
 ) -> Vec<Finding> {
     let mut found: BTreeMap<Use, Vec<&str>> = BTreeMap::new();
     for (replica, facts) in replicas {
-        for one in uses(names, facts, is_rebuild) {
+        for one in uses(names, facts, is_rebuild, effects) {
             found.entry(one).or_default().push(replica);
         }
     }
@@ -95,8 +116,16 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, replica
         );
         return Rule::B9.blocks(code, message);
     }
+    if let (Bar::Uncovered(remedy), Some(kind)) = (one.bar, one.kind.filter(|kind| !accepted.contains(kind)))
+    {
+        let message = format!(
+            "{said}; change that, or add {} to accept.dependents of the PublicationCluster",
+            kind.as_str()
+        );
+        return Rule::B12.blocks(code, message).remedied(remedy);
+    }
     match one.kind {
-        Some(kind) if one.bar == Bar::Accepted && !accepted.contains(&kind) => {
+        Some(kind) if matches!(one.bar, Bar::Accepted | Bar::Stale) && !accepted.contains(&kind) => {
             // Without a policy or a grant, rows or columns would be open to whom they are closed now.
             let (way, remedy) = match kind {
                 DependentKind::RowPolicy => ("", Some(POLICY_WAYS)),
@@ -106,6 +135,13 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, replica
             let kind = kind.as_str();
             let message = format!("{said}; {way}add {kind} to accept.dependents of the PublicationCluster");
             Rule::B9.blocks(code, message).remedied(remedy)
+        }
+        Some(_) if one.bar == Bar::Stale => {
+            let message = format!(
+                "{said}, and is not run for the published rows; add {} to spec.accept",
+                Risk::StaleViews
+            );
+            Rule::N10.blocks(code, message).remedied(BACKFILL_VIEWS).unless_accepted(Risk::StaleViews)
         }
         Some(DependentKind::View) if one.bar == Bar::Told => {
             Rule::N5.warns(code, said).remedied(remedies::VIEW_KEPT)
@@ -135,7 +171,7 @@ pub(super) fn can_use_tables(engine: &str) -> bool {
     engine != POLICY && kind_of(engine).is_some()
 }
 
-fn uses(names: &Names, facts: &ReplicaFacts, is_rebuild: bool) -> BTreeSet<Use> {
+fn uses(names: &Names, facts: &ReplicaFacts, is_rebuild: bool, effects: &Effects) -> BTreeSet<Use> {
     let swap = Swap::of(names, facts, is_rebuild);
     let mut uses = BTreeSet::new();
     for definition in &facts.definitions {
@@ -149,7 +185,7 @@ fn uses(names: &Names, facts: &ReplicaFacts, is_rebuild: bool) -> BTreeSet<Use> 
             // A hidden definition has its own finding, which no accepted kind lifts.
             continue;
         } else {
-            of_definition(names, facts, swap.as_ref(), definition)
+            of_definition(names, facts, swap.as_ref(), definition, effects)
         };
         let matters =
             |(_, bar): &(String, Bar)| kind.is_some() || !matches!(bar, Bar::Accepted | Bar::Refused);
@@ -160,7 +196,8 @@ fn uses(names: &Names, facts: &ReplicaFacts, is_rebuild: bool) -> BTreeSet<Use> 
         uses.extend(of_configured(names, name, facts));
         uses.extend(of_loading(names, name, facts));
     }
-    uses.extend(row_policies(names, facts));
+    uses.extend(row_policies(names, facts, effects));
+    uses.extend(revokes(names, facts).filter(|_| effects.keeps_old_rows));
     uses.extend(column_grants(names, facts));
     uses
 }
@@ -175,6 +212,7 @@ fn of_definition(
     facts: &ReplicaFacts,
     swap: Option<&Swap<'_>>,
     definition: &Definition,
+    effects: &Effects,
 ) -> Vec<(String, Bar)> {
     let usage = Usage::of(definition);
     let rule = if definition.engine.is_distributed() { Rule::P4 } else { Rule::N5 };
@@ -219,6 +257,9 @@ fn of_definition(
                 Some(None) if definition.engine == "View" => {
                     (format!("reads {name} (the candidate keeps every column that it uses)"), Bar::Told)
                 }
+                _ if of_target && goes_stale(definition, usage, effects) => {
+                    (format!("reads {name}"), Bar::Stale)
+                }
                 _ => (format!("reads {name}"), bar),
             });
         }
@@ -238,6 +279,14 @@ fn of_definition(
         }
     }
     found
+}
+
+/// Whether a view that reads the target would no longer agree with it, unnoticed. A refreshable one catches up by itself (N-10).
+fn goes_stale(view: &Definition, usage: &Usage<'_>, effects: &Effects) -> bool {
+    view.engine.is_materialized_view()
+        && Refreshable::of(&view.create_query).is_none()
+        && !effects.may_leave_views_stale
+        && !effects.also_published.iter().any(|table| usage.writes(table))
 }
 
 fn of_configured<'a>(
@@ -294,18 +343,21 @@ fn of_loading<'a>(
 /// Policies stay with the name. One that only one of the two names has would guard, or not guard, other rows afterwards;
 /// one that both have does not guard the predecessor under its last name. One on the whole database guards all three.
 /// A later server may move policies with the table (ClickHouse 108478): alike on both names is right there too.
-fn row_policies<'a>(names: &'a Names, facts: &'a ReplicaFacts) -> impl Iterator<Item = Use> + 'a {
+fn row_policies<'a>(
+    names: &'a Names,
+    facts: &'a ReplicaFacts,
+    effects: &'a Effects,
+) -> impl Iterator<Item = Use> + 'a {
     let on =
         |table: &str, effect: &str| facts.policies.iter().any(|p| p.table == table && p.effect == effect);
-    let replaces = facts.tables.iter().any(|table| table.name == names.target);
     facts.policies.iter().filter(move |policy| !on("", &policy.effect)).filter_map(move |policy| {
         let of_target = policy.table == names.target;
         let other = if of_target { &names.candidate } else { &names.target };
         let (how, bar) = if !on(other, &policy.effect) {
             (format!("is on {} and not on {other}", policy.table), Bar::Accepted)
-        } else if of_target && replaces {
+        } else if of_target && effects.keeps_old_rows {
             let how = format!("does not protect the old rows of {} under their retired name", names.target);
-            (how, Bar::Told)
+            (how, Bar::Uncovered(COVER_THE_POLICY))
         } else {
             return None;
         };
@@ -316,6 +368,27 @@ fn row_policies<'a>(names: &'a Names, facts: &'a ReplicaFacts) -> impl Iterator<
             how,
             bar,
         })
+    })
+}
+
+/// A user who may read the database, but not the target or some of its columns, could read all of the retained table (B-12).
+fn revokes<'a>(names: &'a Names, facts: &'a ReplicaFacts) -> impl Iterator<Item = Use> + 'a {
+    let retired = format!("{}{RETIRED_INFIX}", names.target);
+    let all = || {
+        let is_of_reads = |it: &&Grant| it.revoked && ["SELECT", "ALL"].contains(&it.access.as_str());
+        facts.grants.iter().filter(is_of_reads).filter(|it| it.database.as_ref() == Some(&names.database))
+    };
+    let is_covered = move |revoke: &Grant| {
+        let on_a_prefix =
+            all().filter(|it| it.wildcard && it.grantee == revoke.grantee && it.column.is_none());
+        on_a_prefix.filter_map(|it| it.table.as_ref()).any(|prefix| retired.starts_with(prefix))
+    };
+    all().filter(move |it| it.table.as_ref() == Some(&names.target) && !is_covered(it)).map(|revoke| Use {
+        kind: Some(DependentKind::ColumnGrant),
+        what: "the REVOKE from",
+        object: revoke.grantee.clone(),
+        how: format!("does not protect the old rows of {} under their retired name", names.target),
+        bar: Bar::Uncovered(COVER_THE_REVOKE),
     })
 }
 

@@ -78,6 +78,11 @@ impl RetainedSizes {
         self.tables.iter().filter(|its| its.table == kept.name).find_map(over)
     }
 
+    /// Whether every replica has answered, and none has a part of this generation.
+    pub(crate) fn lacks(&self, kept: &Retained) -> bool {
+        self.failures.is_empty() && self.tables.iter().all(|its| its.table != kept.name)
+    }
+
     /// A replica that did not answer may have a lower limit.
     pub(crate) fn unread(&self) -> Option<Finding> {
         read_failures(&self.failures)
@@ -101,6 +106,7 @@ mod tests {
             placed: false,
             rebuilt: false,
             rows_moved: false,
+            keeping: Default::default(),
         };
         for (whole, rule) in
             [((99, 100), None), ((100, 100), None), ((101, 100), Some("G-3")), ((101, 0), None)]

@@ -114,7 +114,7 @@ pub struct Policy {
     pub effect: String,
 }
 
-/// One row of `system.grants`: the user's own, by itself or by an enabled role, or one on columns of the names.
+/// One row of `system.grants`: the user's own, by itself or by an enabled role, or anybody's that is on columns of the names or revokes a right on them.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Grant {
     /// User or role.

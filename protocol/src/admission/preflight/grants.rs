@@ -174,6 +174,7 @@ pub(super) fn missing(
 pub(super) fn missing_for_partitions(
     names: &Names,
     replicated: bool,
+    delays: bool,
     grants: &[Grant],
     replica: &str,
 ) -> Option<Finding> {
@@ -184,8 +185,12 @@ pub(super) fn missing_for_partitions(
             .iter()
             .all(|on| granted(grants, |access| access == "ALL" || spellings.contains(&access), Some(on)))
     };
-    let needs = [["ALTER DELETE", "ALTER TABLE", "ALTER"].as_slice(), &["SYSTEM SYNC REPLICA", "SYSTEM"]];
-    let needs = needs.into_iter().take(if replicated { 2 } else { 1 });
+    let needs = [
+        Some(["ALTER DELETE", "ALTER TABLE", "ALTER"].as_slice()),
+        delays.then_some(&["ALTER SETTINGS", "ALTER TABLE", "ALTER"]),
+        replicated.then_some(&["SYSTEM SYNC REPLICA", "SYSTEM"]),
+    ];
+    let needs = needs.into_iter().flatten();
     let missing: Vec<&str> =
         needs.filter(|spellings| !is_held(spellings)).map(|spellings| spellings[0]).collect();
     (!missing.is_empty()).then(|| {

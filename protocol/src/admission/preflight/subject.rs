@@ -1,6 +1,7 @@
 //! What preflight is about: all of it once it is known what would be bound, and as much of it as the replicas' answers
 //! show before that, so that a report is whole.
 
+use super::dependents::Effects;
 use super::drop_limit::too_large;
 use super::rights::{DatabaseScope, Grantee};
 use super::{
@@ -32,8 +33,12 @@ pub struct Subject {
     pub(super) on_cluster: bool,
     /// T-1: the target stays, and the candidate is dropped.
     partial: bool,
-    /// the old table is kept.
+    /// G-3: somebody has asked to keep the old table.
     retains: bool,
+    /// T-6: the inserts into the target are delayed.
+    delays: bool,
+    /// B-12, N-10: what the dependents have to bear.
+    effects: Effects,
     /// Y-9: the publication is the switch of a rebuild.
     is_rebuild: bool,
     /// The candidate is a retained table, which was live before.
@@ -56,7 +61,9 @@ impl Subject {
             replaces: admitted.predecessor.is_some(),
             on_cluster: admitted.database.is_none(),
             partial: admitted.partial.is_some(),
-            retains: admitted.retention.seconds.is_some(),
+            retains: admitted.retention.is_on_purpose(),
+            delays: false,
+            effects: Effects::default(),
             is_rebuild: false,
             is_rollback: false,
             target: tables().map(|tables| tables.predecessor.clone()).collect(),
@@ -91,6 +98,8 @@ impl Subject {
             on_cluster: !is_replicated(answer),
             partial: names.is_partial(),
             retains: false,
+            delays: false,
+            effects: Effects::default(),
             is_rebuild: false,
             is_rollback: false,
             target,
@@ -103,9 +112,15 @@ impl Subject {
     #[must_use]
     pub fn under(mut self, rows: RowExpectation, terms: &Terms) -> Self {
         self.partial = terms.partitions.apply();
-        self.retains = !self.partial && terms.retention.seconds.is_some();
+        self.retains = !self.partial && terms.retention.is_on_purpose();
+        self.delays = self.partial && terms.watches_writes();
         self.is_rebuild = terms.rebuild.is_some();
         self.is_rollback = terms.retention.restores.is_some();
+        self.effects = Effects {
+            keeps_old_rows: self.replaces && terms.retention.seconds.is_some() && !self.is_rollback,
+            may_leave_views_stale: terms.accepts_stale_views || self.is_rebuild || self.is_rollback,
+            also_published: terms.references.siblings.iter().map(|other| other.table.clone()).collect(),
+        };
         if allows_empty_shards(rows, terms) || self.partial {
             self.empty_shards.clear();
         }
@@ -149,7 +164,13 @@ impl Subject {
         };
         let (servers, holders) = (facts_of(&cluster), facts_of(&self.inventory));
         findings.extend(hidden::findings(&servers));
-        findings.extend(dependents::findings(names, &accepted.dependents, &servers, self.is_rebuild));
+        findings.extend(dependents::findings(
+            names,
+            &accepted.dependents,
+            &servers,
+            self.is_rebuild,
+            &self.effects,
+        ));
         let dropped = if self.partial { &names.candidate } else { &names.target };
         let dropping = Names { target: dropped.clone(), ..names.clone() };
         for (replica, facts) in &servers {
@@ -169,7 +190,13 @@ impl Subject {
             }
             if self.partial {
                 let replicated = self.candidate.iter().flatten().any(GenerationIdentity::is_replicated);
-                findings.extend(grants::missing_for_partitions(names, replicated, &facts.grants, replica));
+                findings.extend(grants::missing_for_partitions(
+                    names,
+                    replicated,
+                    self.delays,
+                    &facts.grants,
+                    replica,
+                ));
             }
         }
         let tables = [

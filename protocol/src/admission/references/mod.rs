@@ -31,15 +31,15 @@ pub struct ReferenceTerms {
     /// `spec.references`. None keeps the stored list.
     pub declared: Option<Vec<Reference>>,
     /// The other tables of its set.
-    siblings: Vec<Publishing>,
+    pub(in crate::admission) siblings: Vec<Publishing>,
     /// For a guest: the tables of the set that will refer to it.
     pub(crate) new_children: Vec<TableName>,
 }
 
 /// A table that the operation publishes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct Publishing {
-    table: TableName,
+pub(in crate::admission) struct Publishing {
+    pub(in crate::admission) table: TableName,
     candidate: String,
     /// the candidate is the generation that this operation replaced, under the name that it has now.
     restores: Option<Digest>,

@@ -65,7 +65,7 @@ pub(crate) struct Survey {
     pub(super) cluster: String,
     pub(super) inventory: Inventory,
     pub(super) own: Publishing,
-    pub(super) siblings: Vec<Publishing>,
+    pub(in crate::admission) siblings: Vec<Publishing>,
     /// Of the target, with what the publication declares.
     pub(super) standing: Standing,
     pub(super) records: BTreeMap<TableName, Standing>,

@@ -3,7 +3,7 @@ use crate::admission::age::{self, Creation, Creations};
 use crate::admission::new_table::{self, Place};
 use crate::admission::placed::{Located, appeared, shard_without_holder};
 use crate::admission::revalidation::{Revalidation, revalidate};
-use crate::admission::writes::{LastWrite, Protected, Writes};
+use crate::admission::writes::{LastWrite, Numbering, Protected, Writes};
 use crate::admission::{is_behind, unsuitable_database};
 use crate::observation::database::LAZY_TABLES;
 use crate::observation::generation::TableFact;
@@ -32,6 +32,9 @@ fn written(table: u32, transaction: i64) -> LastWrite {
         commit: None,
         block: 1,
         seconds: 100,
+        part_block: 1,
+        has_rows: true,
+        numbering: Numbering::Transactions { since: 0 },
     }
 }
 
@@ -60,7 +63,7 @@ fn a_write_counts_after_the_creation_of_the_candidate_if_that_is_known() {
     {
         let tables = vec![created(NEW, 50, nodes_late_seconds)];
         let answer = Creations { tables, writes: vec![written(OLD, write)], failures: Vec::new() };
-        let writes = Writes::of(&replacing(OLD, NEW), &[], &answer).unwrap();
+        let writes = Writes::of(&replacing(OLD, NEW), None, &answer).unwrap();
         assert_eq!(writes.judge(Protected::SinceCandidate, &names(), &[]).err().map(|it| it.code), code);
     }
 }
@@ -73,10 +76,12 @@ fn a_rollback_over_a_rebuild_goes_ahead_only_while_the_table_is_as_that_rebuild_
         writes: vec![written(NEW, write)],
         failures: Vec::new(),
     };
-    let loads = Writes::of(&replacing(OLD, NEW), &[], &answer(60)).unwrap().loads(Some(digest(1)));
+    let mut record = prepared(1);
+    record.extension.loads =
+        Writes::of(&replacing(OLD, NEW), None, &answer(60)).unwrap().loads(Some(digest(1)));
     for (write, rebuild, goes_ahead) in [(60, 1, true), (61, 1, false), (60, 2, false)] {
         let answer = answer(write);
-        let writes = Writes::of(&replacing(NEW, OLD), &loads, &answer).unwrap();
+        let writes = Writes::of(&replacing(NEW, OLD), Some(&record), &answer).unwrap();
         assert_eq!(writes.judge(Protected::SinceRebuild(digest(rebuild)), &names(), &[]).is_ok(), goes_ahead);
     }
 }

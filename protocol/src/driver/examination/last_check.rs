@@ -11,11 +11,29 @@ use crate::admission::{inventory, partitions, rebuild};
 use crate::driver::intent::invariant;
 use crate::observation::database::is_replicated;
 use crate::observation::rebuild::SnapshotRequest;
-use crate::record::Record;
 use crate::record::rebuild::{Rebuild, rebuild_key};
+use crate::record::{Group, Partial, Record, Watch};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
+
+/// What the last check has read of the target's writes. It replaces what admission has stored (G-7, T-6).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(crate) struct LastSeen {
+    watch: Option<Box<Watch>>,
+    /// Only if the author has waived the writes so far.
+    groups: Option<Vec<Group>>,
+}
+
+impl LastSeen {
+    pub(crate) fn store_in(self, record: &mut Record) {
+        let extension = &mut record.extension;
+        extension.watch = self.watch.or(extension.watch.take());
+        if let (Some(partial), Some(groups)) = (&mut extension.partial, self.groups) {
+            partial.groups = groups;
+        }
+    }
+}
 
 /// The order of the last check. It scans no rows, because it holds the record. `warnings` gets the target's writers.
 pub(crate) fn last_check(
@@ -23,20 +41,24 @@ pub(crate) fn last_check(
     record: &Record,
     set_has_committed: bool,
     warnings: &mut Vec<Finding>,
-) -> Result<(), Objection> {
+) -> Result<LastSeen, Objection> {
     let rebuild = sealed_rebuild(it, record)?;
     same_tables(it, record, warnings)?;
-    same_partitions(it, record, set_has_committed)?;
+    let groups = same_partitions(it, record, set_has_committed)?;
     same_distribution(it, record)?;
     same_contents(it, record)?;
     same_rebuild(it, rebuild)?;
     // Once a set has committed, its other tables change as they should.
     if set_has_committed {
-        return Ok(());
+        return Ok(LastSeen::default());
     }
     same_references(it, record)?;
     // Last, so that a write has the least time to go unnoticed.
-    no_new_writes(it, record, warnings)
+    no_new_writes(it, record, warnings)?;
+    Ok(LastSeen {
+        watch: it.watch(&it.intent.names, &record.tables())?,
+        groups: groups.filter(|_| it.intent.terms.discards_writes),
+    })
 }
 
 /// Why the statement is not sent now.
@@ -102,8 +124,12 @@ fn same_rebuild(it: &Examination<'_>, sealed: Option<Rebuild>) -> Result<(), Obj
     rebuild::unchanged(&sealed, snapshot).map_err(Objection::Changed)
 }
 
-fn same_partitions(it: &Examination<'_>, record: &Record, set_has_committed: bool) -> Result<(), Objection> {
-    let Some(admitted) = &record.extension.partial else { return Ok(()) };
+fn same_partitions(
+    it: &Examination<'_>,
+    record: &Record,
+    set_has_committed: bool,
+) -> Result<Option<Vec<Group>>, Objection> {
+    let Some(admitted) = &record.extension.partial else { return Ok(None) };
     it.is_no_target(&it.intent.names)?;
     let subject = partitions::Subject {
         names: &it.intent.names,
@@ -114,8 +140,11 @@ fn same_partitions(it: &Examination<'_>, record: &Record, set_has_committed: boo
         replicated_database: record.extension.database.is_some(),
         in_set: it.in_set,
     };
-    if subject.judge(it.parts(subject.names)?).map_err(Stop::Against)?.groups == admitted.groups {
-        return Ok(());
+    let sources =
+        |partial: &Partial| Vec::from_iter(partial.groups.iter().map(|group| (group.shard, group.source)));
+    let now = subject.judge(it.parts(subject.names)?).map_err(Stop::Against)?;
+    if sources(&now) == sources(admitted) {
+        return Ok(Some(now.groups));
     }
     // A committed set admits nothing again, so waiting would not help.
     let code = if set_has_committed { ErrorCode::CandidateInvalid } else { ErrorCode::CandidateNotConverged };

@@ -13,7 +13,7 @@ mod reads;
 mod review;
 mod steps;
 
-pub(crate) use last_check::{Objection, last_check};
+pub(crate) use last_check::{LastSeen, Objection, last_check};
 pub use reads::{Answer, Facts, Read};
 pub use review::{Preview, Review, Standing, admission_ask, preview, review};
 pub(crate) use review::{drifted, expired, held_against, held_by};
@@ -34,7 +34,7 @@ use crate::types::identity::{Names, ServerUuid};
 
 /// The order of admission. The operator stops at the first step that objects. `plan` goes on, to report everything at once.
 pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
-    let order: [(Topic, Judge); 18] = [
+    let order: [(Topic, Judge); 20] = [
         (Topic::History, steps::history),
         (Topic::Replicas, steps::replicas),
         // A recovering replica seems to lack tables that it has, so its database is judged before them.
@@ -48,7 +48,9 @@ pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
         (Topic::Age, steps::target_writes),
         (Topic::CandidateName, steps::candidate_name),
         (Topic::Partitions, steps::partitions),
+        (Topic::Age, steps::partition_writes),
         (Topic::Distribution, steps::distribution),
+        (Topic::Preflight, steps::room),
         (Topic::Preflight, steps::preflight),
         (Topic::References, steps::references),
         (Topic::Rebuild, steps::rebuild_proof),
@@ -97,7 +99,7 @@ pub enum Topic {
     Partitions,
     /// Each row is on the shard that the sharding key selects (P-5).
     Distribution,
-    /// Grants, dependents, limits and versions (B-4, B-9).
+    /// Grants, dependents, limits, versions, and room for the old table (B-4, B-9, R-9).
     Preflight,
     /// No row loses its parent (U-1, U-2).
     References,

@@ -4,7 +4,7 @@ use crate::admission::activity::ActivityAnswer;
 use crate::admission::age::Creations;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
-use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
+use crate::admission::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use crate::authority::read::AuthorityRead;
 use crate::driver::ports::{Catalog, ControlTable};
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
@@ -30,6 +30,10 @@ pub enum Read {
     Contents(ContentAsk),
     Creations(Names),
     Snapshot(SnapshotRequest),
+    Activity,
+    /// [`Catalog::creations`] of these tables of a database.
+    LastWrites(String, Vec<String>),
+    RetainedSizes(Names),
 }
 
 /// The result of a [`Read`].
@@ -46,6 +50,8 @@ pub enum Answer {
     Contents(ContentAsk, ContentAnswer),
     Creations(Creations),
     Snapshot(TableSnapshot),
+    Activity(ActivityAnswer),
+    RetainedSizes(RetainedSizes),
 }
 
 impl Read {
@@ -65,6 +71,14 @@ impl Read {
             Self::Preflight(ask) => Answer::Preflight(catalog.preflight(&ask).await),
             Self::Creations(Names { database, target, candidate, .. }) => {
                 Answer::Creations(catalog.creations(&database, &[&target, &candidate]).await)
+            }
+            Self::LastWrites(database, tables) => {
+                let tables = Vec::from_iter(tables.iter().map(String::as_str));
+                Answer::Creations(catalog.creations(&database, &tables).await)
+            }
+            Self::Activity => Answer::Activity(catalog.activity().await),
+            Self::RetainedSizes(names) => {
+                Answer::RetainedSizes(catalog.retained_sizes(&names.database, &names.target).await)
             }
             Self::Snapshot(ask) => Answer::Snapshot(catalog.snapshot(&ask).await),
             Self::Contents(ask) => {
@@ -91,6 +105,7 @@ pub struct Facts {
     pub(crate) are_unordered: bool,
     pub(super) misplaced_rows: Option<ScanAnswer>,
     pub(super) snapshot: Option<TableSnapshot>,
+    pub(super) retained_sizes: Option<RetainedSizes>,
     records: BTreeMap<String, AuthorityRead>,
     contents: Vec<(ContentAsk, ContentAnswer)>,
 }
@@ -106,6 +121,8 @@ impl Facts {
             Answer::Deadlines(deadlines) => self.deadlines = Some(deadlines),
             Answer::Creations(creations) => self.creations = Some(creations),
             Answer::Snapshot(snapshot) => self.snapshot = Some(snapshot),
+            Answer::Activity(activity) => self.activity = Some(activity),
+            Answer::RetainedSizes(sizes) => self.retained_sizes = Some(sizes),
             Answer::Layouts(layouts) => self.layouts = Some(layouts),
             Answer::MisplacedRows(scanned) => self.misplaced_rows = Some(scanned),
             Answer::Preflight(preflight) => self.preflight = Some(preflight),

@@ -10,7 +10,7 @@ use crate::admission::partitions::{self, is_a_target};
 use crate::admission::placed::{in_force, locate};
 use crate::admission::rebuild::{self, Gate};
 use crate::admission::references::{self, Survey};
-use crate::admission::writes::{Protected, Writes, in_flight};
+use crate::admission::writes::{Protected, Writes, in_flight, twin_hides_writes};
 use crate::admission::{Admitted, admit, age, inventory, preflight, retention};
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
@@ -19,7 +19,7 @@ use crate::driver::record_read::read_record;
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::inventory::Inventory;
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
-use crate::record::{Recent, ReplicaTables, Retained, StoredRecord};
+use crate::record::{Recent, ReplicaTables, Retained, StoredRecord, Watch};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Names, target_key};
@@ -170,13 +170,16 @@ pub(super) fn age(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop
         return Ok(());
     };
     let creations = it.facts.creations.as_ref().ok_or_else(|| Read::Creations(found.names.clone()))?;
-    Ok(age::judge(&found.names, admitted, creations)?)
+    // After an exchange by hand the candidate is the older table too, and D-1 has the better remedy for that.
+    let exchanged = || it.intent.check_direction(&[], &admitted.by_replica).err();
+    Ok(age::judge(&found.names, admitted, creations).map_err(|stale| exchanged().unwrap_or(stale))?)
 }
 
 pub(super) fn target_writes(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(admitted) = &mut found.admitted else { return Ok(()) };
     it.keeps_writes(&found.names, &admitted.by_replica, &found.warnings)?;
-    // A rollback may have to do without a replica, and partitions do not become the live table.
+    admitted.watch = it.watch(&found.names, &admitted.by_replica)?;
+    // A rollback brings no new load, and partitions do not become the live table.
     let is_new_table = it.intent.terms.retention.restores.is_none() && !it.intent.terms.partitions.apply();
     if it.intent.terms.refuses_writes && is_new_table && !it.intent.terms.is_filling() {
         let rebuild = it.intent.terms.rebuild.is_some().then_some(it.intent.operation);
@@ -236,6 +239,31 @@ pub(super) fn distribution(it: &Examination<'_>, found: &mut Examined) -> Result
     pass_unless(layout.judge(scanned))?;
     found.distribution_proved = Some(layout.version());
     Ok(())
+}
+
+/// X-6 for a rollback of partitions, whose block numbers the step before has read.
+pub(super) fn partition_writes(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let restores = |kept: &Retained| Some(kept.operation) == it.intent.terms.retention.restores;
+    let partial = found.admitted.as_ref().and_then(|admitted| admitted.partial.as_ref());
+    let Some((partial, twin)) = partial.zip(it.generations().into_iter().find(restores)) else {
+        return Ok(());
+    };
+    let now =
+        partitions::highest_blocks(&partial.partitions, partial.groups.iter().map(|it| it.marks.as_slice()));
+    pass_unless(twin_hides_writes(&it.intent.terms, &twin, &found.names.target, now).into_iter().collect())
+}
+
+/// The record still lists a table that a person has dropped, so the servers are asked before the publication is blocked.
+pub(super) fn room(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Some(StoredRecord { record, .. }) = it.stored else { return Ok(()) };
+    let generations = it.generations();
+    let staying = retention::in_the_way(&it.intent.terms.retention, record, &generations);
+    let Some(oldest) = staying.first() else { return Ok(()) };
+    let sizes = it.facts.retained_sizes.as_ref().ok_or_else(|| Read::RetainedSizes(found.names.clone()))?;
+    match staying.iter().any(|kept| sizes.lacks(kept)) {
+        true => Ok(()),
+        false => Err(retention::no_room(record, oldest).into()),
+    }
 }
 
 /// The last check does not repeat this step: nothing in it can make a statement hit the wrong table.
@@ -303,8 +331,13 @@ impl<'a> Examination<'a> {
 
     fn writes(&self, names: &Names, tables: &[ReplicaTables]) -> Result<Writes<'a>, Stop> {
         let answer = self.facts.creations.as_ref().ok_or_else(|| Read::Creations(names.clone()))?;
-        let loads = self.stored.map(|stored| stored.record.extension.loads.as_slice());
-        Ok(Writes::of(tables, loads.unwrap_or_default(), answer)?)
+        Ok(Writes::of(tables, self.stored.map(|stored| &stored.record), answer)?)
+    }
+
+    /// G-7: the positions that the record keeps. None for partitions, which are guarded by a delay.
+    pub(super) fn watch(&self, names: &Names, tables: &[ReplicaTables]) -> Result<Option<Box<Watch>>, Stop> {
+        let is_watched = self.intent.terms.watches_writes() && !self.intent.terms.partitions.apply();
+        is_watched.then(|| Ok(Box::new(self.writes(names, tables)?.watch()))).transpose()
     }
 
     /// `warnings` has the writers that are in flight.

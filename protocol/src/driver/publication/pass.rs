@@ -9,6 +9,7 @@ use crate::driver::intent::Intent;
 use crate::driver::publication::admit::Admission;
 use crate::driver::publication::admit::placement::Placed;
 use crate::driver::publication::admit::upkeep::Chores;
+use crate::driver::publication::dispatch::delay::Delay;
 use crate::driver::publication::in_set::gates::InSet;
 use crate::driver::publication::observe::Observed;
 use crate::observation::inventory::Inventory;
@@ -39,6 +40,7 @@ pub(crate) struct Pass {
     pub(crate) chores: Chores,
     pub(super) placed: Placed,
     pub(super) observed: Observed,
+    pub(super) delay: Delay,
     pub(crate) set: InSet,
     pub(crate) report: Report,
     pub(crate) met: Met,
@@ -63,6 +65,7 @@ impl Pass {
             chores: Chores::default(),
             placed: Placed::default(),
             observed: Observed::default(),
+            delay: Delay::default(),
             set: InSet::default(),
             report: Report::of_nothing(End::Waiting, Vec::new()),
             met: Met::default(),

@@ -21,6 +21,7 @@ use crate::driver::publication::in_set::gates::Stopped;
 use crate::driver::publication::in_set::guest;
 use crate::driver::publication::in_set::other_set::OtherSet;
 use crate::driver::publication::observe::Observing;
+use crate::driver::publication::observe::old_table::Looking;
 use crate::driver::publication::observe::overdue::Diagnosing;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::repair::new_table::NewTableCheck;
@@ -51,6 +52,7 @@ pub(crate) enum Stage {
     Sending(Sending),
     RefusalCheck(RefusalCheck),
     Observing(Observing),
+    Looking(Box<Looking>),
     Replacing(Replacing),
     NewTableCheck(Box<NewTableCheck>),
     Diagnosing(Diagnosing),
@@ -99,6 +101,7 @@ impl Stage {
             (Self::Sending(stage), reply) => stage.resume(pass, reply, tick),
             (Self::RefusalCheck(stage), reply) => stage.resume(pass, reply, tick),
             (Self::Observing(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::Looking(stage), reply) => stage.resume(pass, reply, tick),
             (Self::Replacing(stage), reply) => stage.resume(pass, reply, tick),
             (Self::NewTableCheck(stage), reply) => stage.resume(pass, reply, tick),
             (Self::Diagnosing(stage), reply) => stage.resume(pass, reply),

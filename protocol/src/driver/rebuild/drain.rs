@@ -1,11 +1,11 @@
 //! Waits for the writes that are under way. ClickHouse checks the pause only when one starts (Y-4).
 
 use super::failure::done;
-use super::port::{Background, Statement, Statements, Tables, Writes};
+use super::port::{Statement, Statements, Tables};
 use super::run::Run;
 use super::stop::{POLL_MS, Step, waits};
 use super::survey::Survey;
-use crate::admission::activity::Inlets;
+use crate::admission::activity::{ActivityAnswer, Drain, Write, Writer, under_way};
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::observation::unread::read_failures;
@@ -15,49 +15,43 @@ use crate::types::rule::Rule;
 
 const POLL_MS_MAX: u64 = 200;
 
-/// The running writes that can add rows to the target.
-async fn writes(run: &Run<'_, impl Tables>, background: &Background) -> Step<Writes> {
-    Ok(read(run, background).await?.running)
+/// Which of the writers that no process list shows are waited for.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Background {
+    pub(super) has_buffer: bool,
+    /// Kafka tables.
+    pub(super) consumers: Vec<TableName>,
 }
 
-/// The same, with the asynchronous inserts into the target that wait for their flush.
-pub(super) async fn writes_and_queued_inserts(
+/// The writers of the target, without the background writes that the caller does not wait for.
+pub(super) fn writers<'a>(
     run: &Run<'_, impl Tables>,
+    activity: &'a ActivityAnswer,
     background: &Background,
-) -> Step<Writes> {
-    let UnderWay { running, queued } = read(run, background).await?;
-    Ok(&running | &queued)
-}
-
-struct UnderWay {
-    running: Writes,
-    queued: Writes,
-}
-
-async fn read(run: &Run<'_, impl Tables>, background: &Background) -> Step<UnderWay> {
-    let mut all = UnderWay { running: run.port.background_writes(background).await?, queued: Writes::new() };
-    let activity = run.port.catalog().activity().await;
-    read_failures(&activity.failures).map_or(Ok(()), Err)?;
-    let inlets = Inlets::of(SnapshotRequest::of(&run.record.names).target, &activity.replicas);
-    for replica in &activity.replicas {
-        let inserts = replica.queries.iter().filter(|query| inlets.entered_by(query).is_some());
-        all.running.extend(inserts.map(|query| (replica.server_uuid.clone(), query.id.clone())));
-        let queued = replica.queued.iter().filter(|insert| inlets.is_end(&insert.table));
-        all.queued.extend(queued.map(|insert| (replica.server_uuid.clone(), insert.id.clone())));
-    }
+) -> Step<Vec<Writer<'a>>> {
+    let mut all = under_way(SnapshotRequest::of(&run.record.names).target, activity)?;
+    all.retain(|it| match it.write {
+        Write::Background(write) if write.is_kafka => background.consumers.contains(&write.table),
+        Write::Background(_) => background.has_buffer,
+        Write::Query(_) | Write::Queued(_) => true,
+    });
     Ok(all)
 }
 
-/// Returns when those that are running now have ended.
+/// Returns when the writes that are running now have ended.
 pub(super) async fn drain(run: &Run<'_, impl Tables>, background: &Background) -> Step<()> {
-    let mut running = writes(run, background).await?;
-    let mut poll_ms = POLL_MS;
-    while !running.is_empty() {
+    let (mut drain, mut poll_ms) = (Drain::default(), POLL_MS);
+    loop {
+        let activity = run.port.catalog().activity().await;
+        let running = writers(run, &activity, background)?
+            .into_iter()
+            .filter(|it| !matches!(it.write, Write::Queued(_)));
+        if drain.look(running).is_empty() {
+            return Ok(());
+        }
         run.port.sleep(poll_ms).await;
         poll_ms = POLL_MS_MAX.min(poll_ms + POLL_MS);
-        running = &running & &writes(run, background).await?;
     }
-    Ok(())
 }
 
 /// A result that is still queued at the switch would reach the new table, which has it already. The sources must be paused (Y-12).

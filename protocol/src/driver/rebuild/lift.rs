@@ -3,16 +3,18 @@
 use super::audit::audit;
 use super::compare::Comparer;
 use super::creation;
-use super::drain::writes_and_queued_inserts;
+use super::drain::{Background, writers};
 use super::fate::{Fate, fence};
 use super::opening::Opening;
-use super::port::{Background, RebuildPorts, Statement, Writes};
+use super::port::{RebuildPorts, Statement};
 use super::query_log::{Refusals, Refused};
 use super::request::Wish;
 use super::restoring::Restoring;
 use super::run::Run;
 use super::settings::{Change, alter, set_rates};
 use super::stop::{POLL_MS, Step, Stop, waits};
+use crate::admission::activity::Drain;
+use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::record::rebuild::{Ending, Stage, table_names};
 use crate::sql::marks::Mark;
@@ -41,7 +43,7 @@ pub(super) struct Lifting<'a, 'r, P> {
     /// An ALTER that pauses a table may arrive until this time of the monotonic clock.
     pub(super) pauses_until_ms: u64,
     /// The inserts that were running or queued at the end of the switch, and have not ended yet.
-    pub(super) inserts_at_switch: &'a mut Option<Writes>,
+    pub(super) inserts_at_switch: &'a mut Drain,
 }
 
 enum Progress {
@@ -241,11 +243,9 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
     /// It also waits for the asynchronous inserts that are queued for the old table, whose flush fails.
     async fn audit_once_idle(&mut self, snapshot: &TableSnapshot) -> Step<()> {
         let consumers = table_names(&self.run.record.consumers);
-        let running =
-            writes_and_queued_inserts(self.run, &Background { consumers, ..Background::default() }).await?;
-        let earlier = self.inserts_at_switch.get_or_insert_with(|| running.clone());
-        earlier.retain(|it| running.contains(it));
-        if !earlier.is_empty() {
+        let activity = self.run.port.catalog().activity().await;
+        let running = writers(self.run, &activity, &Background { consumers, ..Background::default() })?;
+        if !self.inserts_at_switch.look(running).is_empty() {
             self.run.port.sleep(LATE_POLL_MS).await;
             return Ok(());
         }

@@ -101,6 +101,7 @@ pub use request::{Readiness, Request, Wish};
 pub use start::plan;
 pub use view::View;
 
+use crate::admission::activity::Drain;
 use crate::rebuild::candidate::filter;
 use crate::record::rebuild::{Ending, Rebuild, Stage};
 use crate::types::code::ErrorCode;
@@ -109,7 +110,7 @@ use crate::types::rule::Rule;
 use copy::CopyState;
 use journal::Journal;
 use lift::Lifting;
-use port::{RebuildPorts, Writes};
+use port::RebuildPorts;
 use run::Run;
 use steps::Steps;
 use stop::{IDLE_MS, RETRY_MS, Step, Stop};
@@ -125,7 +126,7 @@ pub struct Memory {
     late_until_ms: u64,
     /// The same for an ALTER that pauses a table. The writers' workload stays closed until then.
     pauses_until_ms: u64,
-    inserts_at_switch: Option<Writes>,
+    inserts_at_switch: Drain,
 }
 
 /// How a pass has ended. The rebuild is over if the record in [`Memory::view`] is in [`Stage::Ended`].

@@ -2,9 +2,10 @@
 
 use super::compare::Comparer;
 use super::copy::CopyState;
+use super::drain::Background;
 use super::drain::drain;
 use super::pair::{Pair, sync_all};
-use super::port::{Background, Rows, Statements};
+use super::port::{Rows, Statements};
 use super::run::Run;
 use super::stop::{Step, waits, within};
 use super::survey::Survey;

@@ -178,6 +178,9 @@ impl Pass {
             }
             _ => {}
         }
+        if let Some(known) = &table.known {
+            report.fail_for_late_writes(&known.record, table.intent.operation);
+        }
         report
     }
 

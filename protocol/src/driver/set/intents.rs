@@ -54,6 +54,7 @@ fn recorded_terms(extension: &Extension) -> Terms {
         checks: CheckTerms { bound: extension.checked.is_some(), ..CheckTerms::default() },
         distribute_by: None,
         copied_from: None,
+        accepts_stale_views: true,
         refuses_stale: false,
         refuses_writes: false,
         discards_writes: false,

@@ -4,17 +4,20 @@
 //! The record stays DISPATCHING until every replica has applied every partition. Then section G drops the source.
 //!
 //! - `twin.rs` keeps the old partitions (T-5).
+//! - `delay.rs` makes the target's writers wait around each statement (T-6).
 //! - `replace.rs` sends REPLACE PARTITION, fences it, and commits (T-3, T-4).
 //! - `revert.rs` restores the old partitions when a set is reverted (T-5).
 //! - `withdraw.rs` ends an operation that has changed nothing and cannot succeed (T-4).
 //! - `evidence.rs` judges whether a statement without an answer was applied (T-4).
 
+mod delay;
 mod evidence;
 mod replace;
 mod revert;
 mod twin;
 mod withdraw;
 
+pub(crate) use delay::{Length, Writers, delay_of};
 pub(crate) use withdraw::withdrawn;
 
 use crate::admission::preflight::versions::line;
@@ -112,6 +115,7 @@ pub(crate) struct Replacement<'a> {
     now: Now,
     random: &'a Random,
     revert: Option<&'a VerdictNote>,
+    writers: Writers,
 }
 
 /// Each group's progress, with the answers of its replicas.
@@ -121,7 +125,7 @@ impl<'a> Replacement<'a> {
     /// None unless the record replaces partitions and has not committed.
     pub(crate) fn of(record: &'a Record, now: Now, random: &'a Random) -> Option<Self> {
         let partial = record.extension.partial.as_deref().filter(|_| record.phase.is_dispatched())?;
-        Some(Self { record, partial, now, random, revert: None })
+        Some(Self { record, partial, now, random, revert: None, writers: Writers::default() })
     }
 
     /// The names that every replica is asked about.
@@ -148,9 +152,13 @@ impl<'a> Replacement<'a> {
         (partial != *self.partial).then(|| self.write(partial, Vec::new()))
     }
 
+    pub(crate) fn is_delayed(&self) -> bool {
+        self.partial.is_delayed()
+    }
+
     /// Whether to end the pass here, so that the status shows how far a long list is.
     pub(crate) fn is_between_batches(&self) -> bool {
-        self.partial.stage == PartialStep::Idle && self.partial.partitions.len() > BATCH
+        self.partial.stage == PartialStep::Idle && self.partial.partitions.len() > BATCH && !self.is_delayed()
     }
 
     /// F: a replica is `Pending` while it has the recorded target and source, whatever their partitions hold.
@@ -159,6 +167,7 @@ impl<'a> Replacement<'a> {
         replicas: &ReplicasAnswer,
     ) -> (BTreeMap<ServerUuid, ReplicaState>, Option<Stop>) {
         let mut renamed = replicas.clone();
+        self.overlook_replaced_settings(&mut renamed);
         if let PartialStep::Fencing(next) = &self.partial.stage {
             for replica in &mut renamed.replicas {
                 if let Some(source) = replica.tables.remove(next).filter(|fact| *fact != TableFact::Absent) {
@@ -215,7 +224,9 @@ impl<'a> Replacement<'a> {
     pub(crate) fn syncs(&self) -> Vec<SyncAsk> {
         let table = match (&self.partial.stage, &self.partial.twin) {
             (PartialStep::CreatingTwin | PartialStep::Judging(_), _) => self.target(),
-            (PartialStep::Idle, _) if replace::is_replaced(self.partial) => self.target(),
+            (PartialStep::Idle, _) if replace::is_replaced(self.partial) && !self.is_delayed() => {
+                self.target()
+            }
             (PartialStep::CheckingTwin, Some(twin)) => &twin.name,
             _ => return Vec::new(),
         };
@@ -246,11 +257,13 @@ impl<'a> Replacement<'a> {
         let mut ask = PartitionAsk::new(&self.record.payload.names, &self.partial.partitions);
         (ask.source, ask.zones) = (self.source().to_owned(), false);
         ask.twin = self.partial.twin.as_ref().filter(|_| !self.partial.reverts).map(|twin| twin.name.clone());
-        if matches!(self.partial.stage, PartialStep::Replacing | PartialStep::Judging(_)) {
+        ask.links = matches!(self.partial.stage, PartialStep::Replacing | PartialStep::Judging(_));
+        let has_replaced =
+            self.partial.groups.iter().flat_map(|group| &group.marks).any(|mark| mark.replaced);
+        if ask.links || (self.guard().is_some() && has_replaced) {
             // `system.zookeeper` reads the default ensemble.
             let readable = self.replicated().filter(|(_, target)| target.zookeeper_name == "default");
             ask.logs = readable.map(|(server, target)| (server, target.zookeeper_path)).collect();
-            ask.links = true;
         }
         ask.outdated = replace::is_replaced(self.partial) && self.has_plain_target();
         // Only this verdict lets an operation go on after an ALTER of its tables (J-5).
@@ -268,6 +281,9 @@ impl<'a> Replacement<'a> {
         let groups = self.groups(answer)?;
         if let Some(turned) = self.turn_back(replicas, &groups) {
             return turned;
+        }
+        if let Some(write) = self.mind_the_writers(replicas, &groups)? {
+            return Ok(write);
         }
         let needs_twin = self.partial.retain_seconds.is_some() && self.partial.verified_twin().is_none();
         match &self.partial.stage {

@@ -2,14 +2,14 @@
 
 use super::evidence::Question;
 use super::{BATCH, BY_HAND, Groups, Replacement, Stop, Write, identity, is_before, lagging};
-use crate::admission::partitions::shown;
 use crate::admission::partitions::ttl::{other_deadline, other_ttl};
+use crate::admission::partitions::{mark, shown};
 use crate::authority::local::LocalOutcome;
 use crate::observation::inventory::Replica;
 use crate::observation::partitions::Answering;
 use crate::observation::queue::{QueueDoubt, Receipt};
 use crate::observation::replicas::ReplicasAnswer;
-use crate::record::{Group, Mark, Partial, PartialStep};
+use crate::record::{Group, Partial, PartialStep};
 use crate::sql::engine::EngineName;
 use crate::sql::local::Local;
 use crate::strategy::exchange::classify::{Cause, Classification};
@@ -59,13 +59,6 @@ pub(super) fn acknowledge(partial: &mut Partial, outcomes: &[LocalOutcome]) {
         // The next batch is no repeat.
         (partial.stage, partial.repeats, partial.error) = (PartialStep::Idle, 0, None);
     }
-}
-
-/// What the group's replicas hold of a partition of the target now.
-pub(super) fn mark(replicas: &[Answering<'_>], partition: &str) -> Mark {
-    let held = || replicas.iter().filter_map(|(_, its)| its.target.partitions.get(partition));
-    let rows = held().map(|parts| parts.rows).max().unwrap_or(0);
-    Mark { block: held().map(|parts| parts.highest).max(), rows, replaced: false }
 }
 
 impl Replacement<'_> {

@@ -3,13 +3,13 @@
 //! Nothing here changes the target, so any statement may be repeated. A late one would fill the twin with the new rows, so the
 //! twin is renamed before it is verified.
 
-use super::replace::mark;
 use super::{Groups, Replacement, Stop, Write, identity};
+use crate::admission::partitions::mark;
 use crate::authority::local::LocalOutcome;
 use crate::observation::inventory::Replica;
 use crate::observation::partitions::unsettled;
 use crate::observation::replicas::ReplicasAnswer;
-use crate::record::{Partial, PartialStep, Twin};
+use crate::record::{LateWrites, Partial, PartialStep, Twin};
 use crate::sql::local::Local;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::canonical::Digest;
@@ -83,16 +83,29 @@ impl Replacement<'_> {
                 let names = &self.record.payload.names;
                 unsettled(names, self.target(), &its.target, &self.name_of(replica)).map_or(Ok(()), Err)?;
             }
-            next.marks = self.partial.partitions.iter().map(|id| mark(replicas, id)).collect();
+            // A partition that is replaced already has its old rows only in the twin (T-6).
+            let mut partitions = Vec::new();
+            for (id, old) in
+                self.partial.partitions.iter().zip(&mut next.marks).filter(|(_, old)| !old.replaced)
+            {
+                *old = mark(replicas, id);
+                partitions.push(id.clone());
+            }
+            if partitions.is_empty() {
+                continue;
+            }
             let (table, from) = (self.table(&twin.name), self.table(self.target()));
-            let statement =
-                Local::ReplacePartitions { table, from, partitions: self.partial.partitions.clone() };
+            let statement = Local::ReplacePartitions { table, from, partitions };
             statements.extend(replicas.first().map(|(replica, _)| (*replica, statement)));
         }
         if let Some(spreader) = statements.iter().position(|(replica, _)| self.spreads(servers, replica)) {
             statements = vec![statements.swap_remove(spreader)];
         }
-        Ok(self.write(Partial { stage: PartialStep::FillingTwin, ..partial }, statements))
+        let mut write = self.write(Partial { stage: PartialStep::FillingTwin, ..partial }, statements);
+        if self.was_written(groups) {
+            write.record.extension.late_writes.get_or_insert(LateWrites::Kept);
+        }
+        Ok(write)
     }
 
     pub(super) fn rename_twin(

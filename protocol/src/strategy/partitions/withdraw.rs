@@ -13,7 +13,8 @@ use crate::types::rule::Rule;
 use crate::types::server_error::*;
 
 /// A server's judgement of the statement, the two tables or the user's settings. Waiting changes none of them.
-const FINAL_ERRORS: [u32; 16] = [
+pub(super) const FINAL_ERRORS: [u32; 17] = [
+    BAD_GET,
     BAD_ARGUMENTS,
     ILLEGAL_TYPE_OF_ARGUMENT,
     ILLEGAL_COLUMN,
@@ -80,13 +81,28 @@ impl Replacement<'_> {
 /// Why the operation has ended, if it was withdrawn. A verdict leaves the groups in the record.
 pub(crate) fn withdrawn(record: &Record) -> Option<Finding> {
     const REMEDY: &str = "The target is free. Remove the cause, which system.query_log names for an error. Then publish again under a new candidate name, or repeat the rollback.";
+    const INLINE_DISK: &str = "The target is free. Some versions of ClickHouse refuse every ALTER of a table with an inline disk(…), so its inserts cannot be delayed. Publish the whole table, or set targetWrites: Allow.";
+    const WRITTEN: &str = "Stop the writers of these partitions, and publish a new candidate. To replace what they have written so far, give it discardWrites: true (--discard-writes).";
     let partial = record.extension.partial.as_deref().filter(|it| it.groups.is_empty() && !it.reverts)?;
     let names = &record.payload.names;
+    if partial.guard.as_ref().is_some_and(|guard| guard.superseded) {
+        let message = format!(
+            "target: a listed partition of {} was written to after the last check, so none was replaced; the new rows are in {}",
+            names.target, names.candidate
+        );
+        return (record.phase == Phase::Abandoned)
+            .then(|| Rule::T6.blocks(ErrorCode::Superseded, message).remedied(WRITTEN));
+    }
     let cause = partial.error.map_or("a change of the candidate".to_owned(), server_error);
     let message = format!(
         "{cause} stopped the publication before it changed {}; the new rows are in {}",
         names.target, names.candidate
     );
-    (record.phase == Phase::Abandoned)
-        .then(|| Rule::T4.blocks(ErrorCode::FailedUnchanged, message).remedied(REMEDY))
+    (record.phase == Phase::Abandoned).then(|| {
+        Rule::T4.blocks(ErrorCode::FailedUnchanged, message).remedied(if partial.error == Some(BAD_GET) {
+            INLINE_DISK
+        } else {
+            REMEDY
+        })
+    })
 }

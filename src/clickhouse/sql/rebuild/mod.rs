@@ -29,7 +29,7 @@ pub(in crate::clickhouse) use pieces::policies;
 use pieces::{FOUND, among, pairs};
 
 use super::{Inner, OWN_DATABASES, Sql, literal, literals, table};
-use publication_protocol::driver::rebuild::port::{Background, NewTable, QUERY_PREFIX};
+use publication_protocol::driver::rebuild::port::{NewTable, QUERY_PREFIX};
 use publication_protocol::observation::rebuild::SnapshotRequest;
 use publication_protocol::rebuild::candidate::redesign::deduplication::WINDOWS;
 use publication_protocol::sql::marks::Mark;
@@ -227,29 +227,13 @@ pub(in crate::clickhouse) fn paused_tables() -> Inner {
     ))
 }
 
-/// Each read gives texts that stay the same while a write lasts (Y-4).
-///
-/// A Kafka cycle takes its consumers only after it has passed the pause, so besides each used consumer the table counts too, until
-/// one of its cycles has returned a consumer or has failed.
-pub(in crate::clickhouse) fn background_writes(of: &Background) -> Vec<Inner> {
-    let flush = "SELECT metric FROM system.metrics WHERE metric = 'BackgroundBufferFlushSchedulePoolTask' AND value > 0";
-    let cycles = format!(
-        "SELECT concat(database, '.', table, arrayJoin(arrayPushBack(used, ended))) AS cycle FROM (SELECT database, table, \
-         groupArrayIf(toString(last_used), is_currently_used) AS used, toString((max(last_used), min(exceptions.time))) AS ended \
-         FROM system.kafka_consumers WHERE (database, table) IN ({}) GROUP BY database, table)",
-        pairs(&of.consumers)
-    );
-    let merging = among("table", &of.merging);
-    let merges = format!(
+/// The running and the queued merges of these tables (Y-2).
+pub(in crate::clickhouse) fn merges(tables: &[TableName]) -> Inner {
+    let merging = among("table", tables);
+    Inner(format!(
         "SELECT merge FROM (SELECT concat(table, '/', result_part_name) AS merge FROM system.merges WHERE {merging} AND NOT is_mutation \
          UNION ALL SELECT concat(table, '/', new_part_name) AS merge FROM system.replication_queue WHERE {merging} AND type = 'MERGE_PARTS')"
-    );
-    let reads = [
-        of.has_buffer.then(|| flush.to_owned()),
-        (!of.consumers.is_empty()).then_some(cycles),
-        (!of.merging.is_empty()).then_some(merges),
-    ];
-    reads.into_iter().flatten().map(Inner).collect()
+    ))
 }
 
 pub(in crate::clickhouse) fn merging_parts(name: &TableName) -> Inner {

@@ -111,7 +111,8 @@ fn assembled(
     }
     let rows = || tables.iter().map(|row| &row.status);
     let new = rows().filter(|row| {
-        row.outcome != Some(Outcome::Failed) && is_true(&row.conditions, ConditionType::ReplicasCommitted)
+        (row.outcome != Some(Outcome::Failed) || row.is_published())
+            && is_true(&row.conditions, ConditionType::ReplicasCommitted)
     });
     PublicationSetStatus {
         observed_generation: summary.observed_generation,

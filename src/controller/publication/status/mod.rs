@@ -131,7 +131,7 @@ fn projected(
         // before a dispatch, only a rollback that waits for a verdict has evidence.
         new.evidence_digest = report.evidence.map(|evidence| evidence.to_string());
     }
-    if report.end == End::Succeeded {
+    if report.has_published() {
         // The report's classification is the one that led to the last write.
         new.classification = Some(Word::Completed.as_str().to_owned());
     }

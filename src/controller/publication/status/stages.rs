@@ -9,7 +9,7 @@ use crate::kubernetes::conditions::{Conditions, cut, is_true, joined};
 use crate::kubernetes::findings::told;
 use crate::kubernetes::room::Room;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use publication_protocol::driver::{End, Held};
+use publication_protocol::driver::Held;
 use publication_protocol::observation::inventory::replica_label;
 use publication_protocol::record::{Dispatch, Record};
 use publication_protocol::strategy::exchange::replica::ReplicaState;
@@ -76,7 +76,7 @@ pub(crate) fn conditions(
     let record = facts.report.stored.as_ref().map(|s| &s.record);
     match record.filter(|record| record.phase != Phase::Released) {
         Some(record) => holding(&mut c, record, facts, room),
-        None if facts.report.end == End::Succeeded => listed(&mut c),
+        None if facts.report.has_published() => listed(&mut c),
         // The record could not be read: nothing new is known of what was dispatched.
         None if old.holds_record() && record.is_none() => {
             for kind in

@@ -1,7 +1,7 @@
 use super::*;
 use crate::build::{self, account, dispatched, inventory, prepared, record_in};
 use crate::controller::publication::status::project;
-use publication_protocol::driver::Report;
+use publication_protocol::driver::{End, Report};
 use publication_protocol::observation::queue::{Binding, QueueView, Receipt};
 use publication_protocol::record::{StoredRecord, VerdictNote};
 use publication_protocol::types::canonical::Digest;

@@ -93,6 +93,9 @@ pub async fn separate_copies(s: &mut Stage) -> Result<()> {
     s.rebuild_status(&s.database, "the separate copies", says).await?;
     s.cancel_rebuild().await?;
 
+    // Whole seconds order the writes to a plain table and the creation of its candidate.
+    let is_older = "SELECT max(modification_time) < now() FROM system.parts WHERE database = '{db}' AND table = 'events'";
+    s.everywhere_gives(is_older, "1").await?;
     s.merge_tree("events__pub_new", COLUMNS, "", "ORDER BY id").await?;
     s.on_first("INSERT INTO {db}.events__pub_new SELECT * FROM {db}.events").await?;
     s.shell(&format!("{} --timeout 2m", printed(&said, " publish ")?)).await?;

@@ -32,10 +32,12 @@ impl Excused {
     /// Takes the absent replicas out of what admission and the last check read.
     pub(super) fn narrow(&self, facts: &mut Facts, answer: &mut Answer) {
         facts.activity.iter_mut().for_each(|activity| self.absence.narrow_activity(activity));
+        facts.creations.iter_mut().for_each(|creations| self.absence.narrow_creations(creations));
         match answer {
             Answer::Replicas(replicas) => self.absence.narrow_replicas(replicas),
             Answer::Preflight(preflight) => self.absence.narrow_preflight(preflight),
             Answer::Contents(_, contents) => self.absence.narrow_contents(contents),
+            Answer::Creations(creations) => self.absence.narrow_creations(creations),
             _ => {}
         }
     }

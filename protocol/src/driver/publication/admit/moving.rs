@@ -5,13 +5,16 @@
 
 use super::upkeep;
 use crate::admission::retention;
+use crate::admission::writes::has_new_part;
 use crate::authority::control_table::bound_to;
+use crate::driver::examination::{Answer, Read};
 use crate::driver::moves::PlannedMove;
 use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::{After, Pass, PortAnswer, PortCall, Report, Stage, Then, Tick};
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::replicas::ReplicasAnswer;
+use crate::observation::unread::read_failures;
 use crate::record::{Destination, Retained, StoredRecord};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -19,22 +22,42 @@ use crate::types::limits::RETAINED_MAX;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
-/// Reads the replicas, and then a `Replicated` database, before a move takes the record.
+/// Before a move takes the record, reads the last writes to a table that expires, the replicas, and then a `Replicated` database.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Moving {
     planned: PlannedMove,
     replicas: Option<ReplicasAnswer>,
+    /// The generation may have rows that no other table has (G-7).
+    has_late_writes: bool,
 }
 
 impl Moving {
     pub(super) fn begin(pass: &Pass, over: &StoredRecord, generation: Retained, to: Destination) -> Then {
+        let expires = to == Destination::Dropped;
+        let has_late_writes = expires && generation.keeping.has_late_writes;
+        let looks = expires && !has_late_writes && generation.keeping.positions.is_some();
+        let read = Read::LastWrites(pass.intent.names.database.clone(), vec![generation.name.clone()]);
         let planned = PlannedMove { over: over.clone(), generation, to, leftover: false };
-        let ask = pass.ask_with_health(planned.names());
-        Stage::Moving(Box::new(Self { planned, replicas: None })).asks(PortCall::replicas(ask))
+        let moving = Self { planned, replicas: None, has_late_writes };
+        if looks {
+            Stage::Moving(Box::new(moving)).asks(PortCall::Examine(read))
+        } else {
+            moving.read_replicas(pass)
+        }
+    }
+
+    fn read_replicas(self, pass: &Pass) -> Then {
+        let ask = pass.ask_with_health(self.planned.names());
+        Stage::Moving(Box::new(self)).asks(PortCall::replicas(ask))
     }
 
     pub(crate) fn resume(mut self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (&self.replicas, reply) {
+            (None, PortAnswer::Examined(Answer::Creations(answer))) => {
+                let before = self.planned.generation.keeping.positions.as_ref();
+                self.has_late_writes = before.is_some_and(|before| has_new_part(before, &answer));
+                read_failures(&answer.failures).map_or_else(|| self.read_replicas(pass), Then::from)
+            }
             // A recovering replica seems to lack tables that it has, so its database is judged first (P-6).
             (None, PortAnswer::Replicas { replicas: answer, .. }) if is_replicated(&answer) => {
                 self.replicas = Some(answer);
@@ -71,7 +94,10 @@ impl Moving {
         let first = first.and_then(|first| {
             let against =
                 sizes.and_then(|sizes| sizes.unread().or_else(|| sizes.against(&planned.generation)));
-            against.map_or(Ok(first), Err)
+            // The move is final at once if a person has dropped the table.
+            let late = (self.has_late_writes && !first.phase.is_final())
+                .then(|| retention::has_late_writes(&planned.over.record, &planned.generation));
+            late.or(against).map_or(Ok(first), Err)
         });
         let replaced = retention::replaced(
             &intent.names,
@@ -88,8 +114,9 @@ impl Moving {
             Some(finding) => Err(finding),
             None => first,
         };
-        let is_of_one_table =
-            |it: &Finding| it.code == ErrorCode::UnsafeCleanupIdentity || it.is_about(Rule::G3);
+        let is_of_one_table = |it: &Finding| {
+            it.code == ErrorCode::UnsafeCleanupIdentity || it.is_about(Rule::G3) || it.is_about(Rule::G7)
+        };
         match first {
             Ok(first) => Writing::begin(pass, Some(&planned.over), first, None, After::Moving, tick),
             Err(finding) if finding.code == ErrorCode::InternalInvariant => Then::halt(),

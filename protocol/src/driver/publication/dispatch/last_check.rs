@@ -1,9 +1,8 @@
 //! Runs [`last_check`] for the driver, reads the record once more, and writes the dispatch (D-1).
 
-use crate::admission::writes::Protected;
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
-use crate::driver::examination::{Facts, Objection, last_check};
+use crate::driver::examination::{Facts, LastSeen, Objection, last_check};
 use crate::driver::ports::Beside;
 use crate::driver::publication::admit::{absence, add_reply, call_for, examination};
 use crate::driver::publication::{After, Pass, PortAnswer, Stage, Then, Tick};
@@ -17,7 +16,7 @@ pub(crate) enum LastCheck {
     /// The reads of the check, with the answers so far.
     Tables { stored: StoredRecord, facts: Box<Facts> },
     /// The check holds, and the record is read once more.
-    Record { stored: StoredRecord },
+    Record { stored: StoredRecord, seen: LastSeen },
 }
 
 impl LastCheck {
@@ -30,7 +29,9 @@ impl LastCheck {
                     Then::halt()
                 }
             }
-            (Self::Record { stored }, PortAnswer::Record(read)) => dispatch(pass, stored, &read, tick),
+            (Self::Record { stored, seen }, PortAnswer::Record(read)) => {
+                dispatch(pass, stored, seen, &read, tick)
+            }
             _ => Then::halt(),
         }
     }
@@ -43,13 +44,13 @@ impl LastCheck {
         let result = last_check(&examination, record, pass.set.has_committed(), &mut writers);
         pass.note_writers(writers);
         match result {
-            Ok(()) => Then::ReadRecord(Stage::LastCheck(Self::Record { stored })),
+            Ok(seen) => Then::ReadRecord(Stage::LastCheck(Self::Record { stored, seen })),
             Err(Objection::Needs(read)) => {
                 // The last writes must be the last thing that is read.
                 facts.creations = None;
                 let beside = Beside {
                     activity: pass.intent.terms.rebuild.is_none(),
-                    creations: Protected::by(&pass.intent.terms, &stored.record.generations()).is_some(),
+                    creations: pass.intent.terms.watches_writes(),
                     ..Beside::default()
                 };
                 Stage::LastCheck(Self::Tables { stored, facts }).asks(call_for(read, beside))
@@ -66,7 +67,13 @@ impl LastCheck {
 }
 
 /// Every replica must have read the PREPARED record that was judged.
-fn dispatch(pass: &mut Pass, stored: StoredRecord, read: &AuthorityRead, tick: &Tick) -> Then {
+fn dispatch(
+    pass: &mut Pass,
+    stored: StoredRecord,
+    seen: LastSeen,
+    read: &AuthorityRead,
+    tick: &Tick,
+) -> Then {
     let found = match pass.judge(read, tick) {
         Ok(found) => found,
         Err(finding) => return finding.into(),
@@ -100,6 +107,7 @@ fn dispatch(pass: &mut Pass, stored: StoredRecord, read: &AuthorityRead, tick: &
     if tick.stopping {
         return Then::HoldBack;
     }
-    let next = strategy::begin(&stored.record, pass.intent.deadlines, tick.now, &tick.random);
+    let mut next = strategy::begin(&stored.record, pass.intent.deadlines, tick.now, &tick.random);
+    seen.store_in(&mut next);
     Then::write(&stored, next, After::Dispatch)
 }

@@ -1,6 +1,7 @@
 //! Sends one statement of a publication: it makes the last check, writes the Keeper record, sends the statement and takes its
 //! answer. Nothing is sent unless the write of the record is verified.
 
+pub(super) mod delay;
 pub(super) mod last_check;
 pub(super) mod partitions;
 pub(super) mod queue_check;

@@ -1,15 +1,19 @@
-//! The reads and writes of a publication that replaces partitions (T-3 to T-5). `strategy/partitions/` decides them.
+//! The reads and writes of a publication that replaces partitions (T-3 to T-6). `strategy/partitions/` decides them.
 
+use super::delay::{DelayStep, InForce, out_of_time, try_later, unacknowledged};
 use crate::authority::Write;
 use crate::authority::local::LocalOutcome;
-use crate::driver::publication::in_set::gates::InSet;
+use crate::driver::examination::{Answer, Read};
 use crate::driver::publication::{After, End, Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::observation::replicas::ReplicasAnswer;
+use crate::record::PartialStep;
 use crate::record::StoredRecord;
+use crate::sql::local::Local;
 use crate::strategy::exchange::classify::Classification;
-use crate::strategy::partitions::{Replacement, Stop};
-use crate::types::finding::Severity;
+use crate::strategy::partitions::{Replacement, Stop, Writers, delay_of};
+use crate::types::finding::{Finding, Severity};
 use crate::types::phase::Phase;
+use crate::types::rule::Rule;
 use crate::verdict::evidence;
 
 /// One look at a dispatched record.
@@ -27,27 +31,47 @@ enum Awaited {
     Replicas,
     RunningStatements,
     Sync,
+    /// It was asked for at this time, by the monotonic clock.
+    Writers {
+        asked_ms: u64,
+    },
     Parts,
 }
 
 impl Replacing {
     /// None unless the record is replacing partitions.
     pub(crate) fn begin(pass: &mut Pass, stored: &StoredRecord, tick: &Tick) -> Option<Then> {
-        let ask = pass.ask_with_health(Replacement::of(&stored.record, tick.now, &tick.random)?.names());
+        let replacement = replacement(pass, stored, tick)?;
+        let (ask, is_delayed) = (pass.ask_with_health(replacement.names()), replacement.is_delayed());
+        let goes_on = matches!(pass.delay.step, DelayStep::On(_)) && replacement.may_stay_delayed();
         pass.remember(stored, tick);
         pass.seen_record = Some(stored.clone());
+        if is_delayed && !goes_on {
+            return Some(lift(pass, stored, None, tick));
+        }
+        if let Some(why) = pass.delay.given_up.take() {
+            return Some(try_later(pass, why));
+        }
         let look =
             Self { stored: stored.clone(), awaits: Awaited::Replicas, replicas: ReplicasAnswer::default() };
         Some(Stage::Replacing(look).asks(PortCall::replicas(ask)))
     }
 
     pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
-        self.advance(pass, reply, tick).unwrap_or_else(|stop| stopped(pass, stop, tick))
+        let stored = self.stored.clone();
+        self.advance(pass, reply, tick).unwrap_or_else(|stop| match pass.delay.step {
+            DelayStep::On(_) => lift(pass, &stored, Some(stop.advised()), tick),
+            _ if stop.finding.is_about(Rule::T6) => try_later(pass, stop.finding),
+            _ => stopped(pass, stop, tick),
+        })
     }
 
     fn advance(mut self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Result<Then, Stop> {
         let stored = &self.stored;
-        let Some(replacement) = replacement(&pass.set, stored, tick) else { return Ok(Then::halt()) };
+        let revert = pass.set.revert().cloned();
+        let Some(replacement) = replacement(pass, stored, tick) else { return Ok(Then::halt()) };
+        let replacement = replacement.under(revert.as_ref());
+        let writers = || (Awaited::Writers { asked_ms: tick.now.boot_ms }, PortCall::Examine(Read::Activity));
         let (awaits, call) = match (self.awaits, reply) {
             (Awaited::Replicas, PortAnswer::Replicas { replicas, .. }) => {
                 let (states, stop) = replacement.states(&replicas);
@@ -73,9 +97,23 @@ impl Replacing {
             }
             (Awaited::Sync, PortAnswer::Synced(outcomes)) => {
                 replacement.is_synced(&outcomes)?;
-                (Awaited::Parts, PortCall::Partitions(replacement.ask()))
+                if replacement.needs_quiet() {
+                    writers()
+                } else {
+                    (Awaited::Parts, PortCall::Partitions(replacement.ask()))
+                }
+            }
+            (Awaited::Writers { asked_ms }, PortAnswer::Examined(Answer::Activity(activity))) => {
+                match pass.delay.is_quiet(&stored.record, &activity, asked_ms, tick.now.boot_ms)? {
+                    true => (Awaited::Parts, PortCall::Partitions(replacement.ask())),
+                    false => writers(),
+                }
             }
             (Awaited::Parts, PortAnswer::Partitions(answer)) => {
+                if matches!(&pass.delay.step, DelayStep::On(delay) if replacement.needs_quiet() && !delay.has_time(tick.now.boot_ms))
+                {
+                    return Err(out_of_time().into());
+                }
                 let write = replacement.decide(&self.replicas, &answer)?;
                 return Ok(store(pass, stored, write, tick));
             }
@@ -85,8 +123,22 @@ impl Replacing {
     }
 }
 
-fn replacement<'a>(set: &'a InSet, stored: &'a StoredRecord, tick: &'a Tick) -> Option<Replacement<'a>> {
-    Some(Replacement::of(&stored.record, tick.now, &tick.random)?.under(set.revert()))
+/// The caller adds the set's revert, which borrows from the pass.
+fn replacement<'a>(pass: &Pass, stored: &'a StoredRecord, tick: &'a Tick) -> Option<Replacement<'a>> {
+    let writers = Writers {
+        length: pass.delay.length(pass.retries.delays_given_up),
+        has_relinked: matches!(&pass.delay.step, DelayStep::On(delay) if delay.has_relinked),
+        are_discarded: pass.intent.terms.discards_writes,
+    };
+    Some(Replacement::of(&stored.record, tick.now, &tick.random)?.among(writers))
+}
+
+/// Takes the delay away, also while the cluster is suspended or the process is stopping. With `why`, the pass ends afterwards.
+fn lift(pass: &mut Pass, stored: &StoredRecord, why: Option<Finding>, tick: &Tick) -> Then {
+    let Some(replacement) = replacement(pass, stored, tick) else { return Then::halt() };
+    pass.delay.step = DelayStep::Lifting;
+    pass.delay.given_up = why.or(pass.delay.given_up.take());
+    Then::write(stored, replacement.lift(), After::Local)
 }
 
 /// T-4: an acknowledgement is stored before anything else is done.
@@ -96,14 +148,36 @@ pub(super) fn sent(
     outcomes: &[LocalOutcome],
     tick: &Tick,
 ) -> Option<Then> {
-    let replacement = replacement(&pass.set, stored, tick)?;
+    let revert = pass.set.revert().cloned();
+    let replacement = replacement(pass, stored, tick)?.under(revert.as_ref());
+    match pass.delay.step {
+        DelayStep::Setting { length, began_ms } => {
+            if let Some(why) = unacknowledged(&stored.record, outcomes, "set") {
+                let Some(refused) = replacement.refused_delay(outcomes) else {
+                    return Some(lift(pass, stored, Some(why), tick));
+                };
+                (pass.delay.step, pass.delay.given_up) = (DelayStep::Off, Some(why));
+                return Some(Then::write(stored, refused, After::Local));
+            }
+            pass.delay.step = DelayStep::On(InForce::new(length, began_ms, tick.now.boot_ms));
+            return None;
+        }
+        DelayStep::Lifting => {
+            pass.delay.step = DelayStep::Off;
+            return Some(match unacknowledged(&stored.record, outcomes, "take away") {
+                Some(why) => try_later(pass, why),
+                None => Then::write(stored, replacement.lifted(), After::Local),
+            });
+        }
+        DelayStep::Off | DelayStep::On(_) => {}
+    }
     if let Some(denied) =
         replacement.twin_is_denied(outcomes).filter(|_| stored.record.extension.set.is_none())
     {
         pass.retries.refusals = pass.retries.refusals.saturating_add(1);
         return Some(Then::Release(stored.clone(), Some(denied)));
     }
-    if outcomes.is_empty() && replacement.is_between_batches() {
+    if outcomes.is_empty() && replacement.is_between_batches() && pass.delay.given_up.is_none() {
         pass.report.class = Some(Classification::InProgress);
         return Some(Then::again());
     }
@@ -113,11 +187,26 @@ pub(super) fn sent(
 
 fn store(pass: &mut Pass, stored: &StoredRecord, write: Write, tick: &Tick) -> Then {
     let Write { record, orders } = &write;
+    let alters = orders.iter().any(|order| matches!(order.statement, Local::Settings(..)));
+    let length = delay_of(&write);
+    let is_held = pass.is_forbidden() || tick.stopping;
     match pass.intent.denied.clone() {
-        _ if orders.is_empty() => {}
+        _ if orders.is_empty() || (alters && length.is_none()) => {}
+        _ if is_held && matches!(pass.delay.step, DelayStep::On(_)) => return lift(pass, stored, None, tick),
         Some(denied) => return denied.into(),
         None if pass.intent.suspended || tick.stopping => return Then::HoldBack,
         None => {}
+    }
+    match (&mut pass.delay.step, record.extension.partial.as_ref().map(|partial| &partial.stage)) {
+        (step, _) if alters => {
+            *step = length.map_or(DelayStep::Lifting, |length| DelayStep::Setting {
+                length,
+                began_ms: tick.now.boot_ms,
+            });
+        }
+        (DelayStep::On(delay), Some(PartialStep::FillingTwin)) => delay.has_relinked = true,
+        (_, Some(PartialStep::Replacing)) => pass.retries.delays_given_up = 0,
+        _ => {}
     }
     if record.phase == Phase::Abandoned {
         if record.extension.partial.as_ref().is_some_and(|partial| !partial.reverts) {

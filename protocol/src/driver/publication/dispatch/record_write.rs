@@ -6,6 +6,7 @@ use crate::driver::publication::admit::{moving, prepare};
 use crate::driver::publication::dispatch::send::Sending;
 use crate::driver::publication::in_set::gates;
 use crate::driver::publication::in_set::other_set::OtherSet;
+use crate::driver::publication::observe::old_table::EarlierWrites;
 use crate::driver::publication::outcome::requeue::cleanup_pause;
 use crate::driver::publication::repair::why_abandoned;
 use crate::driver::publication::{End, Pass, PortAnswer, PortCall, Stage, Then, Tick};
@@ -143,6 +144,10 @@ fn written(pass: &mut Pass, Verified { stored, permit, local }: Verified, after:
     let phase = stored.record.phase;
     pass.repair.note(pass.extension.repair.as_deref(), &stored.record);
     pass.note_written(&stored);
+    if phase.is_final() {
+        // The upkeep may go on with another swap of this target.
+        pass.retries.earlier_writes = EarlierWrites::default();
+    }
     if stored.record.is_move() {
         pass.move_writes += 1;
     } else {

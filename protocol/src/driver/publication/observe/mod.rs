@@ -3,6 +3,7 @@
 
 pub(super) mod database;
 pub(super) mod explain;
+pub(super) mod old_table;
 pub(super) mod overdue;
 pub(super) mod torn_reads;
 
@@ -30,6 +31,7 @@ use crate::types::phase::Phase;
 use crate::verdict::evidence;
 use database::queue_rows;
 use explain::explain;
+use old_table::Looking;
 use overdue::Diagnosing;
 use std::collections::BTreeMap;
 use torn_reads::{TornReads, may_be_torn};
@@ -182,13 +184,16 @@ fn decide(
     findings.extend(strategy::cleanup_findings(&stored.record, decided.class, answer));
     let repairing = Repairing::of(pass, &stored.record, (&decided, &evidence, answer), seen_for, tick);
     let taken_back = pass.retries.without_refused(&stored, decided.class, &evidence, allowance, tick);
-    pass.report.states = evidence.states;
-    pass.report.queues = evidence.queues;
+    pass.report.states.clone_from(&evidence.states);
+    pass.report.queues.clone_from(&evidence.queues);
     if let Some(next) = taken_back {
         return RefusalCheck::begin(pass, stored, next);
     }
     if let Some(found) = repairing {
         return Repairing::advance(found, pass, stored, seen_for, tick);
+    }
+    if Looking::is_due(&stored.record, &decided.decision, &evidence) {
+        return Looking::begin(stored, evidence, allowance);
     }
     let end_with = |pass: &Pass, end, pause_ms| {
         let ending = Ending { end, findings, requeue: Requeue::AfterMs(pause_ms) };

@@ -46,10 +46,15 @@ impl Pass {
         let requeue = self.hurried(end, requeue);
         moving::name_in_findings(self, &mut findings);
         let findings = self.retries.with_refusal(end, findings);
-        let stored =
-            self.seen_record.take().filter(|stored| stored.record.operation == self.intent.operation);
+        let seen = self.seen_record.take();
+        let stored = seen.clone().filter(|stored| stored.record.operation == self.intent.operation);
         let memory = std::mem::take(&mut self.memory);
-        Box::new(Report { end, stored, findings, requeue, memory, ..self.report.clone() })
+        let mut report = Report { end, stored, findings, requeue, memory, ..self.report.clone() };
+        // A set does this itself, once it has ended.
+        if let Some(seen) = seen.filter(|_| self.upkeep.is_none() && !self.set.is_member()) {
+            report.fail_for_late_writes(&seen.record, self.intent.operation);
+        }
+        Box::new(report)
     }
 
     /// Nothing tells the operator that a fault has ended, so whoever repairs keeps looking.

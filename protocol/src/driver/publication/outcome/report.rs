@@ -5,10 +5,11 @@ use crate::driver::{Memory, Requeue};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::queue::QueueView;
 use crate::receipt::Look;
-use crate::record::StoredRecord;
+use crate::record::{Record, StoredRecord};
 use crate::strategy::exchange::classify::Classification;
 use crate::strategy::exchange::replica::ReplicaState;
 use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::phase::Phase;
@@ -22,7 +23,7 @@ use std::collections::BTreeMap;
 pub enum End {
     /// COMPLETED.
     Succeeded,
-    /// ABANDONED, or refused for good.
+    /// ABANDONED, refused for good, or COMPLETED with late writes.
     Failed,
     /// Nothing held, nothing dispatched: the object may go.
     Gone,
@@ -89,6 +90,21 @@ pub struct Report {
 }
 
 impl Report {
+    /// Turns a success into a failure if the record says that the operation has met late writes (G-7, T-6).
+    pub(crate) fn fail_for_late_writes(&mut self, record: &Record, operation: Digest) {
+        let late = if self.end == End::Succeeded { record.late_writes_of(operation) } else { Vec::new() };
+        if !late.is_empty() {
+            self.end = End::Failed;
+            self.findings.splice(..0, late);
+        }
+    }
+
+    /// Whether the new rows have gone live on every replica.
+    pub fn has_published(&self) -> bool {
+        let is_late = self.findings.first().is_some_and(|it| it.code == ErrorCode::LateWrites);
+        self.end == End::Succeeded || (self.end == End::Failed && is_late)
+    }
+
     /// Of a pass that read nothing.
     pub fn of_nothing(end: End, findings: Vec<Finding>) -> Self {
         Self {

@@ -3,7 +3,7 @@
 
 use super::setback::correct;
 use crate::driver::rebuild::pair::{Pair, sync};
-use crate::driver::rebuild::port::{Background, Statements, Writes};
+use crate::driver::rebuild::port::{Merges, Statements};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::settings;
 use crate::driver::rebuild::stop::{Step, waits};
@@ -18,7 +18,7 @@ use crate::types::rule::Rule;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Numbering {
     /// The running merges that may have begun before `enable_block_number_column` was set. `None` until they have been read.
-    early_merges: Option<Writes>,
+    early_merges: Option<Merges>,
 }
 
 impl Numbering {
@@ -65,13 +65,14 @@ impl Numbering {
             self.early_merges = None;
             return Ok(false);
         }
-        if !is_trusted || self.early_merges.as_ref().is_some_and(Writes::is_empty) {
+        if !is_trusted || self.early_merges.as_ref().is_some_and(Merges::is_empty) {
             return Ok(false);
         }
         // Sync first: a replica may later fetch the result of an early merge that is not in its replication queue yet.
-        let merging = pairs[0].sources(&run.record).iter().map(|(_, table)| table.name.clone()).collect();
+        let merging: Vec<_> =
+            pairs[0].sources(&run.record).iter().map(|(_, table)| table.name.clone()).collect();
         sync(run.port, sources).await?;
-        let running = run.port.background_writes(&Background { merging, ..Background::default() }).await?;
+        let running = run.port.merges(&merging).await?;
         let early = self.early_merges.get_or_insert_with(|| running.clone());
         early.retain(|it| running.contains(it));
         early.first().map_or(Ok(true), |(_, merge)| {

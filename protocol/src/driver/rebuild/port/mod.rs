@@ -98,8 +98,8 @@ pub trait Tables: Process {
     fn has_backlog(&self) -> impl Reply<bool>;
     /// The state of these refreshable views on every server that has them (Y-9).
     fn refreshes(&self, views: &[TableName]) -> impl Reply<Vec<Refresh>>;
-    /// The writes of this kind that are running on any server (Y-4).
-    fn background_writes(&self, of: &Background) -> impl Reply<Writes>;
+    /// The running and the queued merges of these tables, on any server (Y-2).
+    fn merges(&self, tables: &[TableName]) -> impl Reply<Merges>;
 }
 
 /// What `system.query_log` shows of the past.
@@ -169,18 +169,8 @@ pub trait Statements: Tables {
     fn send(&self, orders: &[Order]) -> impl Future<Output = Vec<LocalOutcome>> + Send;
 }
 
-/// Running writes, each with its server and a text that stays the same until it has ended.
-pub type Writes = BTreeSet<(ServerUuid, String)>;
-
-/// The writers that no process list shows.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Background {
-    pub has_buffer: bool,
-    /// Kafka tables.
-    pub consumers: Vec<TableName>,
-    /// The running and the queued merges of these tables.
-    pub merging: Vec<TableName>,
-}
+/// Merges, each with its server and a text that stays the same until it has ended.
+pub type Merges = BTreeSet<(ServerUuid, String)>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Description {

@@ -14,9 +14,10 @@ mod variants;
 mod writers;
 
 use super::dictionaries::{Dictionaries, check_agreement};
+use super::drain::Background;
 use super::failure::hidden_rows;
 use super::pair::{Pair, check_kept};
-use super::port::{Background, Description, ReadPorts, Rows, Tables};
+use super::port::{Description, ReadPorts, Rows, Tables};
 use super::query_log::SurveyedLogs;
 use super::reader::Reader;
 use super::request::Request;
@@ -128,7 +129,6 @@ impl Survey {
         Background {
             has_buffer: self.has_buffer,
             consumers: consumers.map(|(table, _)| table.clone()).collect(),
-            merging: Vec::new(),
         }
     }
 }

@@ -18,6 +18,7 @@ models:
   - name: customers
     description: Who's buying
     config:
+      meta: {publication_accept: [StaleViews]}  # newcomers reads it
       contract: {enforced: true}
       persist_docs: {relation: true, columns: true}
       settings: {index_granularity: 1024}

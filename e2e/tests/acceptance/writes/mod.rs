@@ -1,0 +1,137 @@
+//! With no option set, no stored row is dropped unasked, and the last publication can be undone.
+
+mod copies;
+mod judge;
+mod partitions;
+mod tables;
+
+use crate::case::{Case, case};
+use crate::looks::text;
+use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
+use crate::stage::{SOON, SPACE, Stage, expect};
+use publication_e2e::Result;
+use publication_e2e::cluster::COLUMNS;
+use publication_e2e::error::Context;
+use publication_e2e::manifests::{Publication, condition};
+use publication_e2e::poll::{Seen, eventually};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+pub const AREA: &[&[Case]] = &[CASES];
+
+const CASES: &[Case] = &[
+    case("races_on_two_replicas", 2, |s| Box::pin(judge::races(s, 1))),
+    case("races_on_one_server", ONE_SERVER, |s| Box::pin(judge::races(s, 2))),
+    case("races_on_shards", TWO_BY_TWO, |s| Box::pin(judge::races(s, 3))),
+    case("races_in_a_replicated_database", 2, |s| Box::pin(judge::in_a_replicated_database(s, 4))),
+    case("late_insert_at_the_swap_is_kept", 2, |s| Box::pin(tables::at_the_swap(s))).by_default(),
+    case("late_insert_that_runs_on_is_awaited", ONE_SERVER, |s| Box::pin(tables::running(s))).dropping(),
+    case("late_merge_is_no_write", 2, |s| Box::pin(tables::merge_and_ttl(s))),
+    case("late_merge_is_no_write_on_one_server", ONE_SERVER, |s| Box::pin(tables::merge_and_ttl(s))),
+    case("late_part_stops_an_expiry", 2, |s| Box::pin(tables::before_the_expiry(s))),
+    case("tie_of_seconds_is_named", ONE_SERVER, |s| Box::pin(tables::tie(s))),
+    case("delay_gives_no_writer_an_error", 2, |s| Box::pin(partitions::other_writers(s))),
+    case("delay_is_taken_away_after_a_kill", 2, |s| Box::pin(partitions::own_settings(s))),
+    case("delay_waits_for_a_query_that_escapes_it", 2, |s| Box::pin(partitions::escaping_query(s))),
+    case("delay_of_a_table_without_parts", 2, |s| Box::pin(partitions::without_parts(s))),
+    case("delay_that_an_attach_slips_through", 2, |s| Box::pin(partitions::attach(s))),
+    case("delay_outlasts_a_kafka_cycle", 2, |s| Box::pin(partitions::kafka(s))),
+    case("rollback_of_partitions_hides_no_row", 2, |s| Box::pin(partitions::rollback(s))),
+    case("old_table_is_kept_by_default", 2, |s| Box::pin(copies::kept_by_default(s))),
+    case("old_table_must_fit_the_drop_limit", 2, |s| Box::pin(copies::too_large(s))),
+    case("old_table_shows_no_hidden_row", 2, |s| Box::pin(copies::hidden_rows(s))),
+    case("stale_views_need_a_word", 2, |s| Box::pin(copies::stale_views(s))),
+];
+
+/// The ids below 1000 are in partition 0.
+const KEYS: &str = "PARTITION BY intDiv(id, 1000) ORDER BY id";
+
+/// Every shard gets these ids.
+async fn build(s: &Stage, table: &str, ids: &[u64]) -> Result<()> {
+    s.merge_tree(table, COLUMNS, "", KEYS).await?;
+    for shard in s.env.cluster.shards() {
+        let insert =
+            format!("INSERT INTO {}.{table} (id) SELECT arrayJoin({ids:?}::Array(UInt64))", s.database);
+        s.env.cluster.sql(shard[0], &insert).await?;
+    }
+    Ok(())
+}
+
+/// Builds the candidate `orders__<suffix>` with one row in each shard. One with `part_` replaces partition 0.
+async fn candidate(s: &Stage, suffix: &str, id: u64) -> Result<Publication> {
+    let (table, rows) = (format!("orders__{suffix}"), s.env.cluster.shards().len() as u64);
+    s.next_second_on_one_server().await?;
+    build(s, &table, &[id]).await?;
+    let name = format!("{}-{}", s.database, suffix.replace('_', "-"));
+    let publication = Publication::new(SPACE, &name, &s.database, "orders", rows).candidate(&table);
+    Ok(if suffix.starts_with("part_") { publication.with(json!({"partitions": ["0"]})) } else { publication })
+}
+
+/// Waits for this outcome and code, and gives the object.
+async fn ends(s: &Stage, publication: &Publication, outcome: &str, code: &str) -> Result<Value> {
+    let object = s.env.wait_outcome(SPACE, &publication.name, outcome, SOON).await?;
+    let error = &object["status"]["error"];
+    expect(&format!("the code of {error}"), &text(&error["code"]), &code).map(|()| object)
+}
+
+async fn publish(s: &Stage, publication: &Publication, outcome: &str, code: &str) -> Result<Value> {
+    s.env.publish(publication).await?;
+    ends(s, publication, outcome, code).await
+}
+
+/// The statement in the `Ready` condition that begins with these words.
+fn statement<'a>(object: &'a Value, words: &str) -> Result<&'a str> {
+    let message = text(&condition(object, "Ready").context("Ready")?["message"]);
+    let rest = &message[message.find(words).context(format!("{words} in {message}"))?..];
+    rest.split("; ").next().context("a statement")
+}
+
+fn says(said: &Value, words: &str) -> Result<()> {
+    expect(&format!("{words:?} in {said}"), &said.to_string().contains(words), &true)
+}
+
+async fn has_ids(s: &Stage, table: &str, ids: &str) -> Result<()> {
+    s.everywhere_gives(
+        &format!("SELECT arrayStringConcat(arraySort(groupArray(id)), ' ') FROM {{db}}.{table}"),
+        ids,
+    )
+    .await
+}
+
+async fn retired(s: &Stage) -> Result<BTreeSet<String>> {
+    Ok(s.tables_of(0).await?.into_keys().filter(|name| name.contains("__retired_")).collect())
+}
+
+/// Starts an insert into `orders` that stores this id when [`SlowInsert::end`] is called.
+struct SlowInsert(tokio::task::JoinHandle<Result<String>>);
+
+impl SlowInsert {
+    async fn start(s: &Stage, id: u64, settings: &'static [(&str, &str)]) -> Result<Self> {
+        // Each block asks the gate again, and the first that finds it open ends the query.
+        s.on_first(
+            "CREATE TABLE IF NOT EXISTS {db}.gate (key UInt8, open UInt8) ENGINE = Join(ANY, LEFT, key)",
+        )
+        .await?;
+        let insert = format!(
+            "INSERT INTO {db}.orders (id) SELECT {id} FROM system.numbers \
+             WHERE joinGet('{db}.gate', 'open', toUInt8(sleepEachRow(0.05) * number)) = 1 LIMIT 1 SETTINGS max_block_size = 1",
+            db = s.database
+        );
+        let client = s.env.cluster.member(0)?.client();
+        let task = tokio::spawn(async move {
+            client.sql_with(&insert, &[&[("query_id", "slow-insert")], settings].concat()).await
+        });
+        eventually(SOON, "the insert runs", || async {
+            let running =
+                s.on_first("SELECT count() FROM system.processes WHERE query_id = 'slow-insert'").await?;
+            Ok(Seen::when(running == "1", running))
+        })
+        .await?;
+        Ok(Self(task))
+    }
+
+    async fn end(self, s: &Stage) -> Result<()> {
+        s.on_first("INSERT INTO {db}.gate VALUES (0, 1)").await?;
+        self.0.await.context("the slow insert")?.map(drop)
+    }
+}
