@@ -287,7 +287,7 @@ mod tests {
 
     fn failed(n: u32, spec: &Value) -> ClusterPublication {
         let error = json!({"code": "SUPERSEDED", "message": ""});
-        object(n, spec, &json!({"outcome": "Failed", "dispatchTime": null, "error": error}))
+        object(n, spec, &json!({"outcome": "Failed", "phase": null, "dispatchTime": null, "error": error}))
     }
 
     #[test]

@@ -283,7 +283,7 @@ fn explained() {
             explain(word).unwrap().page.unwrap()
         );
     }
-    let wrong = ["PARTIAL_TERMINATE", "cas", "nonsense", "B-12", "b7", "J-9", "WorkerStoped"];
+    let wrong = ["PARTIAL_TERMINATE", "cas", "nonsense", "B-99", "b7", "J-9", "WorkerStoped"];
     let errors: Vec<String> = wrong.map(|n| explain(n).unwrap_err()).into();
     insta::assert_snapshot!("explain_unknown", errors.join("\n"));
 }

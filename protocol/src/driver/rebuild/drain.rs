@@ -4,7 +4,7 @@ use super::failure::done;
 use super::port::{Statement, Statements, Tables};
 use super::run::Run;
 use super::stop::{POLL_MS, Step, waits};
-use super::survey::Survey;
+use super::survey::{Background, Survey};
 use crate::admission::activity::{ActivityAnswer, Drain, Write, Writer, under_way};
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
@@ -14,14 +14,6 @@ use crate::sql::parse::TableName;
 use crate::types::rule::Rule;
 
 const POLL_MS_MAX: u64 = 200;
-
-/// Which of the writers that no process list shows are waited for.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Background {
-    pub(super) has_buffer: bool,
-    /// Kafka tables.
-    pub(super) consumers: Vec<TableName>,
-}
 
 /// The writers of the target, without the background writes that the caller does not wait for.
 pub(super) fn writers<'a>(

@@ -3,7 +3,7 @@
 use super::audit::audit;
 use super::compare::Comparer;
 use super::creation;
-use super::drain::{Background, writers};
+use super::drain::writers;
 use super::fate::{Fate, fence};
 use super::opening::Opening;
 use super::port::{RebuildPorts, Statement};
@@ -13,6 +13,7 @@ use super::restoring::Restoring;
 use super::run::Run;
 use super::settings::{Change, alter, set_rates};
 use super::stop::{POLL_MS, Step, Stop, waits};
+use super::survey::Background;
 use crate::admission::activity::Drain;
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};

@@ -2,13 +2,12 @@
 
 use super::compare::Comparer;
 use super::copy::CopyState;
-use super::drain::Background;
 use super::drain::drain;
 use super::pair::{Pair, sync_all};
 use super::port::{Rows, Statements};
 use super::run::Run;
 use super::stop::{Step, waits, within};
-use super::survey::Survey;
+use super::survey::{Background, Survey};
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;

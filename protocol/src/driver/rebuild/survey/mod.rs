@@ -14,7 +14,6 @@ mod variants;
 mod writers;
 
 use super::dictionaries::{Dictionaries, check_agreement};
-use super::drain::Background;
 use super::failure::hidden_rows;
 use super::pair::{Pair, check_kept};
 use super::port::{Description, ReadPorts, Rows, Tables};
@@ -120,6 +119,14 @@ pub(super) struct Survey {
     pub(super) flow: Flow<StoredViews, StoredSharding>,
     /// How many rows there are to copy.
     rows: u64,
+}
+
+/// Which of the writers that no process list shows are waited for.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Background {
+    pub(super) has_buffer: bool,
+    /// Kafka tables.
+    pub(super) consumers: Vec<TableName>,
 }
 
 impl Survey {
