@@ -178,7 +178,7 @@ rows! {
     /// [`super::sql::configured_dictionaries`]
     pub ConfiguredRow of "system.dictionaries" { name: String, source: String }
     /// [`super::sql::preflight::table_uses`]
-    pub UseRow of "system.tables" { name: String, bytes: u64, dependent_databases: Vec<String>, dependent_tables: Vec<String> }
+    pub UseRow of "system.tables" { name: String, bytes: u64, detached: u8, dependent_databases: Vec<String>, dependent_tables: Vec<String> }
     /// [`super::sql::row_policies`]
     pub PolicyRow of "system.row_policies" { short_name: String, table: String, effect: String }
     /// [`super::sql::system_column`]

@@ -38,7 +38,12 @@ fn replica(at: u32) -> ReplicaFacts {
         total: 2,
         names: vec!["r1".into(), "r2".into()],
     };
-    let is = |name: &str| TableUse { name: name.into(), bytes: 1_000, loading_dependents: vec![] };
+    let is = |name: &str| TableUse {
+        has_detached_parts: false,
+        name: name.into(),
+        bytes: 1_000,
+        loading_dependents: vec![],
+    };
     ReplicaFacts {
         server_uuid: server(at),
         server_version: "26.9.1.1".into(),

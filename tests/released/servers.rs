@@ -231,7 +231,12 @@ impl FakeCatalog for Servers {
             definitions: Vec::new(),
             configured: Vec::new(),
             tables: names
-                .map(|name| TableUse { name: name.clone(), bytes: 1, loading_dependents: vec![] })
+                .map(|name| TableUse {
+                    has_detached_parts: false,
+                    name: name.clone(),
+                    bytes: 1,
+                    loading_dependents: vec![],
+                })
                 .into(),
             policies: Vec::new(),
             grants: vec![all.clone()],

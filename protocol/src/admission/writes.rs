@@ -12,7 +12,7 @@ use crate::types::rule::Rule;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-const STOP_WRITERS: &str = "To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and build a new candidate. To drop what they wrote, create a new publication with discardWrites: true (--discard-writes).";
+const STOP_WRITERS: &str = "To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and build a new candidate. To drop what they have written so far, create a new publication with discardWrites: true (--discard-writes).";
 const UNDO: &str = "To keep those rows, run `rebuild --undo`. To go back without them, create a new rollback with discardWrites: true (--hide-new-rows).";
 const HIDE: &str = "To go back without those rows, create a new rollback with discardWrites: true (--hide-new-rows). They stay in the table that it retains.";
 const TIE: &str = "A table without replication has times in whole seconds. Build a new candidate, and create it at least a second after the last write. If that write came first, set discardWrites: true (--discard-writes).";
@@ -178,10 +178,7 @@ impl<'a> Writes<'a> {
                     ),
                     TIE,
                 ),
-                _ => (
-                    format!("was written to after {candidate} was created; keep the new rows with `rebuild`"),
-                    STOP_WRITERS,
-                ),
+                _ => (format!("was written to after {candidate} was created"), STOP_WRITERS),
             },
             Protected::SincePublication if self.published.is_none() => match self.published_at {
                 Some(before) if !has_moved(before, &positions(&self.live)) => return Ok(()),

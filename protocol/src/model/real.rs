@@ -261,7 +261,12 @@ pub(crate) fn unobstructed(ask: &PreflightAsk, shape: Shape, target: bool) -> Pr
             configured: vec![],
             tables: names
                 .iter()
-                .map(|name| TableUse { name: name.clone(), bytes: 1_000, loading_dependents: vec![] })
+                .map(|name| TableUse {
+                    has_detached_parts: false,
+                    name: name.clone(),
+                    bytes: 1_000,
+                    loading_dependents: vec![],
+                })
                 .collect(),
             policies: vec![],
             grants: vec![Grant {

@@ -13,7 +13,7 @@ use crate::types::rule::Rule;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-const SAVE_THE_ROWS: &str = "Do not publish again. Insert the late rows into the live table if you need them, and then drop the old table. The Ready condition has a query for them.";
+const SAVE_THE_ROWS: &str = "Do not publish again. If you need the late rows, pick them from the query in the Ready condition by their time or key, and insert them into the live table. Then drop the old table, which also ends the undo.";
 const REPEAT_THE_WRITE: &str =
     "Do not publish again. Find that write in system.query_log, and repeat it if you need its rows.";
 
@@ -128,8 +128,12 @@ impl Record {
                     "the new rows are live, but late writes reached the old table. It stays until you run {}",
                     self.drop_statement(&kept)
                 );
-                let query =
-                    is_own.then(|| format!("the late rows are among those of {}", self.late_rows(&kept)));
+                let query = is_own.then(|| {
+                    format!(
+                        "this query gives the late rows, and all older ones that were merged with them: {}",
+                        self.late_rows(&kept)
+                    )
+                });
                 [told].into_iter().chain(query).map(|it| found(it).remedied(SAVE_THE_ROWS)).collect()
             }
         }

@@ -40,7 +40,12 @@ pub fn facts(replicas: u32, at: u32, target: bool) -> ReplicaFacts {
         configured: vec![],
         tables: names
             .iter()
-            .map(|name| TableUse { name: (*name).into(), bytes: 1_000, loading_dependents: vec![] })
+            .map(|name| TableUse {
+                has_detached_parts: false,
+                name: (*name).into(),
+                bytes: 1_000,
+                loading_dependents: vec![],
+            })
             .collect(),
         policies: vec![],
         grants: vec![granted("ALL")],

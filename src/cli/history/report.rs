@@ -247,7 +247,7 @@ impl History {
                 "no object in this namespace has published the live table of {name}. {list}; choose one with --to"
             )),
             (None, _, None) => Err(format!(
-                "{name} does not retain the table that its last publication replaced. {list}; choose one with --to"
+                "{name} does not retain the table that its last publication replaced: it was empty, had a retention of 0, or has expired. {list}; choose one with --to"
             )),
         }
     }

@@ -239,6 +239,7 @@ fn table_use(row: UseRow) -> TableUse {
     TableUse {
         name: row.name,
         bytes: row.bytes,
+        has_detached_parts: row.detached != 0,
         loading_dependents: dependents.map(|(database, table)| TableName { database, table }).collect(),
     }
 }

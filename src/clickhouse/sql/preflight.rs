@@ -87,12 +87,13 @@ pub(crate) fn configured_dictionaries() -> Inner {
     Inner(format!("SELECT {SERVER}, name, source FROM system.dictionaries WHERE database = ''"))
 }
 
-/// Size, and what the server itself counts as dependent.
+/// Size, detached parts, and what the server itself counts as dependent.
 pub(crate) fn table_uses(database: &str, names: &[&str]) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, name, toUInt64(ifNull(total_bytes, 0)) AS bytes, \
+         toUInt8(name IN (SELECT table FROM system.detached_parts WHERE database = {0} AND table IN ({1}) AND reason = '')) AS detached, \
          loading_dependent_database AS dependent_databases, loading_dependent_table AS dependent_tables \
-         FROM system.tables WHERE database = {} AND name IN ({})",
+         FROM system.tables WHERE database = {0} AND name IN ({1})",
         literal(database),
         literals(names.iter().copied())
     ))

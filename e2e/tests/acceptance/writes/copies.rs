@@ -54,6 +54,17 @@ pub async fn too_large(s: &mut Stage) -> Result<()> {
     has_ids(s, "orders", "1").await
 }
 
+// proves: X-6
+pub async fn detached_parts(s: &mut Stage) -> Result<()> {
+    build(s, "orders", &[1, 1001]).await?;
+    s.on_first("ALTER TABLE {db}.orders DETACH PARTITION 1").await?;
+    let first = candidate(s, "pub_1", 2).await?;
+    says(&publish(s, &first, "Blocked", "TARGET_INVALID").await?["status"]["error"], "has detached parts")?;
+    let discarding = Publication { name: format!("{}-discarding", first.name), ..first }
+        .with(json!({"discardWrites": true}));
+    publish(s, &discarding, "Succeeded", "").await.map(drop)
+}
+
 // proves: B-12
 pub async fn hidden_rows(s: &mut Stage) -> Result<()> {
     let everywhere = async |sql: &str| s.env.cluster.sql_everywhere(&sql.replace("{db}", &s.database)).await;
@@ -76,6 +87,12 @@ pub async fn hidden_rows(s: &mut Stage) -> Result<()> {
     .await?;
     everywhere("DROP ROW POLICY own ON {db}.orders, {db}.orders__pub_1").await?;
 
+    // A policy from after the publication does not block its rollback.
+    publish(s, &candidate(s, "pub_wrong", 9).await?, "Succeeded", "").await?;
+    everywhere("CREATE ROW POLICY own ON {db}.orders USING id > 5 TO tenant").await?;
+    command(s, "rollback", &[], 0).await?;
+    everywhere("DROP ROW POLICY own ON {db}.orders").await?;
+
     everywhere("REVOKE SELECT(value) ON {db}.orders FROM tenant").await?;
     let second = candidate(s, "pub_2", 3).await?;
     everywhere("REVOKE SELECT(value) ON {db}.orders__pub_2 FROM tenant").await?;
@@ -83,7 +100,7 @@ pub async fn hidden_rows(s: &mut Stage) -> Result<()> {
         &publish(s, &second, "Blocked", "DEPENDENTS_PRESENT").await?["status"]["error"],
         "REVOKE from tenant",
     )?;
-    expect("retired tables", &retired(s).await?.len(), &0)?;
+    has_ids(s, "orders", "2").await?;
     // 24.8 has no grants on a prefix.
     if s.lane != Lane::V24_8 {
         everywhere("REVOKE SELECT ON {db}.orders* FROM tenant").await?;

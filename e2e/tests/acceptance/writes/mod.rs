@@ -39,6 +39,7 @@ const CASES: &[Case] = &[
     case("rollback_of_partitions_hides_no_row", 2, |s| Box::pin(partitions::rollback(s))),
     case("old_table_is_kept_by_default", 2, |s| Box::pin(copies::kept_by_default(s))),
     case("old_table_must_fit_the_drop_limit", 2, |s| Box::pin(copies::too_large(s))),
+    case("old_table_with_detached_parts", 2, |s| Box::pin(copies::detached_parts(s))),
     case("old_table_shows_no_hidden_row", 2, |s| Box::pin(copies::hidden_rows(s))),
     case("stale_views_need_a_word", 2, |s| Box::pin(copies::stale_views(s))),
 ];

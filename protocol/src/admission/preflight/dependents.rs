@@ -46,6 +46,8 @@ const BACKFILL_VIEWS: &str = "Accept StaleViews (--accept StaleViews), and after
 pub(super) struct Effects {
     /// B-12: the old rows stay under a retired name.
     pub(super) keeps_old_rows: bool,
+    /// The candidate was live before, so the target's policies fit it.
+    pub(super) is_rollback: bool,
     /// N-10: the author has accepted that, or the rows are not new.
     pub(super) may_leave_views_stale: bool,
     /// N-10: the other tables of the set.
@@ -354,7 +356,8 @@ fn row_policies<'a>(
         let of_target = policy.table == names.target;
         let other = if of_target { &names.candidate } else { &names.target };
         let (how, bar) = if !on(other, &policy.effect) {
-            (format!("is on {} and not on {other}", policy.table), Bar::Accepted)
+            let bar = if of_target && effects.is_rollback { Bar::Told } else { Bar::Accepted };
+            (format!("is on {} and not on {other}", policy.table), bar)
         } else if of_target && effects.keeps_old_rows {
             let how = format!("does not protect the old rows of {} under their retired name", names.target);
             (how, Bar::Uncovered(COVER_THE_POLICY))

@@ -3,6 +3,7 @@
 
 use super::ReplicaFacts;
 use crate::observation::failure::ReadFailure;
+use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::unread::read_failures;
 use crate::record::Retained;
 use crate::sql::marks::Mark;
@@ -32,6 +33,30 @@ pub struct RetainedSizes {
     pub tables: Vec<RetainedSize>,
     /// Endpoints that gave nothing, with why.
     pub failures: Vec<(String, ReadFailure)>,
+}
+
+/// A DROP also removes the parts that somebody has set aside.
+///
+/// A DETACH runs on every replica of its shard. `SYSTEM RESTORE REPLICA` leaves copies of live parts, but not on the first replica.
+pub(super) fn detached_parts(
+    names: &Names,
+    inventory: &Inventory,
+    facts: &[ReplicaFacts],
+) -> Option<Finding> {
+    const REMEDY: &str = "system.detached_parts lists them. Move those that you need to another table, and remove the others with ALTER TABLE … DROP DETACHED PART. To drop them with the old table, set discardWrites: true (--discard-writes).";
+    let has_some = |replica: &Replica| {
+        let mut tables =
+            facts.iter().filter(|its| its.server_uuid == replica.server_uuid).flat_map(|its| &its.tables);
+        tables.any(|table| table.name == names.target && table.has_detached_parts)
+    };
+    let all = || inventory.replicas.iter();
+    let replica =
+        inventory.name_of(all().find(|one| all().filter(|it| it.shard == one.shard).all(has_some))?);
+    let message = format!(
+        "target: {} has detached parts on {replica}, which would be dropped with the old table",
+        names.target
+    );
+    Some(Rule::X6.blocks(ErrorCode::TargetInvalid, message).remedied(REMEDY))
 }
 
 /// One table on one replica.

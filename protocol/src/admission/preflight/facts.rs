@@ -99,6 +99,8 @@ pub struct TableUse {
     pub name: String,
     /// `total_bytes`: what a DROP is measured by.
     pub bytes: u64,
+    /// Somebody has detached a part of it.
+    pub has_detached_parts: bool,
     /// `loading_dependent_*`: what a server looks at before it renames or drops the name.
     pub loading_dependents: Vec<TableName>,
 }

@@ -105,7 +105,12 @@ mod tests {
             server_version: "25.8".into(),
             definitions: Vec::new(),
             configured: Vec::new(),
-            tables: vec![TableUse { name: "t__pub_1".into(), bytes: 100, loading_dependents: Vec::new() }],
+            tables: vec![TableUse {
+                has_detached_parts: false,
+                name: "t__pub_1".into(),
+                bytes: 100,
+                loading_dependents: Vec::new(),
+            }],
             policies: Vec::new(),
             grants: vec![all],
             same_path: vec![table("t__pub_1")],

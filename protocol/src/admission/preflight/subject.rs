@@ -2,7 +2,7 @@
 //! show before that, so that a report is whole.
 
 use super::dependents::Effects;
-use super::drop_limit::too_large;
+use super::drop_limit::{detached_parts, too_large};
 use super::rights::{DatabaseScope, Grantee};
 use super::{
     Accepted, ENTRY_FORMAT_MIN, PreflightAnswer, PreflightAsk, ReplicaFacts, below_target, dependents,
@@ -35,6 +35,8 @@ pub struct Subject {
     partial: bool,
     /// G-3: somebody has asked to keep the old table.
     retains: bool,
+    /// the author has not waived the target's rows.
+    protects_rows: bool,
     /// T-6: the inserts into the target are delayed.
     delays: bool,
     /// B-12, N-10: what the dependents have to bear.
@@ -63,6 +65,7 @@ impl Subject {
             partial: admitted.partial.is_some(),
             retains: admitted.retention.is_on_purpose(),
             delays: false,
+            protects_rows: false,
             effects: Effects::default(),
             is_rebuild: false,
             is_rollback: false,
@@ -99,6 +102,7 @@ impl Subject {
             partial: names.is_partial(),
             retains: false,
             delays: false,
+            protects_rows: false,
             effects: Effects::default(),
             is_rebuild: false,
             is_rollback: false,
@@ -114,9 +118,11 @@ impl Subject {
         self.partial = terms.partitions.apply();
         self.retains = !self.partial && terms.retention.is_on_purpose();
         self.delays = self.partial && terms.watches_writes();
+        self.protects_rows = !self.partial && terms.watches_writes() && !terms.discards_writes;
         self.is_rebuild = terms.rebuild.is_some();
         self.is_rollback = terms.retention.restores.is_some();
         self.effects = Effects {
+            is_rollback: self.is_rollback,
             keeps_old_rows: self.replaces && terms.retention.seconds.is_some() && !self.is_rollback,
             may_leave_views_stale: terms.accepts_stale_views || self.is_rebuild || self.is_rollback,
             also_published: terms.references.siblings.iter().map(|other| other.table.clone()).collect(),
@@ -171,6 +177,8 @@ impl Subject {
             self.is_rebuild,
             &self.effects,
         ));
+        findings
+            .extend(detached_parts(names, &self.inventory, &answer.replicas).filter(|_| self.protects_rows));
         let dropped = if self.partial { &names.candidate } else { &names.target };
         let dropping = Names { target: dropped.clone(), ..names.clone() };
         for (replica, facts) in &servers {
