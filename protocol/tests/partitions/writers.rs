@@ -45,7 +45,7 @@ struct Insert {
     row: &'static str,
     began_ms: u64,
     ends_ms: u64,
-    sleeps: bool,
+    sleep_ms: u64,
 }
 
 struct Clients {
@@ -86,20 +86,24 @@ impl Busy {
             let sleep_ms: u64 = delay.map_or(0, |ms| ms.trim_matches('\'').parse().expect("a number"));
             let longest_ms = if partition == "a" { 1_500 } else { 200 };
             let ends_ms =
-                now_ms + sleep_ms + clients.rng.random_range(0..longest_ms) / clients.rng.random_range(1..20);
+                now_ms + sleep_ms + clients.rng.random_range(0..longest_ms) / clients.rng.random_range(1..4);
             let row = format!("row{}", clients.calls).leak();
-            clients.under_way.push(Insert {
-                replica,
-                partition,
-                row,
-                began_ms: now_ms,
-                ends_ms,
-                sleeps: sleep_ms > 0,
-            });
+            clients.under_way.push(Insert { replica, partition, row, began_ms: now_ms, ends_ms, sleep_ms });
         }
-        let longest_ms = if is_read && clients.rng.random_ratio(1, 15) { 2_500 } else { 40 };
+        let longest_ms = if is_read && clients.rng.random_ratio(1, 15) { 4_000 } else { 40 };
         let took_ms = clients.rng.random_range(1..longest_ms);
         self.wait(clients, took_ms);
+    }
+
+    /// At the worst, every insert that is awake ends just before a statement.
+    fn hurry(&self) {
+        let (now_ms, clients) = (self.now_ms(), &mut *self.clients());
+        clients
+            .under_way
+            .iter_mut()
+            .filter(|it| it.began_ms + it.sleep_ms <= now_ms)
+            .for_each(|it| it.ends_ms = now_ms);
+        self.wait(clients, 0);
     }
 
     fn wait(&self, clients: &mut Clients, ms: u64) {
@@ -144,7 +148,7 @@ impl FakeCatalog for Busy {
                 head: format!("INSERT INTO db.{TARGET} FORMAT Native"),
                 progress: QueryProgress {
                     elapsed_ms: now_ms - insert.began_ms,
-                    has_slept: insert.sleeps,
+                    has_slept: insert.sleep_ms > 0,
                     ..QueryProgress::default()
                 },
                 ..RunningQuery::default()
@@ -175,11 +179,12 @@ impl FakeCatalog for Busy {
     }
 
     async fn partitions(&self, ask: &PartitionAsk) -> PartitionAnswer {
-        self.call(true);
         let mut answer = self.servers.partitions(ask).await;
         for ((_, its), settings) in answer.replicas.iter_mut().zip(&self.clients().settings) {
             its.target.engine_full.extend(settings.iter().map(|(name, value)| format!(", {name} = {value}")));
         }
+        // The answer is old by the time it arrives.
+        self.call(true);
         answer
     }
 
@@ -217,6 +222,7 @@ impl Ddl for Busy {
         for permit in permits {
             self.call(false);
             let Local::Settings(_, settings) = &permit.order().statement else {
+                self.hurry();
                 outcomes.extend(self.servers.send_local(vec![permit]).await);
                 continue;
             };
@@ -304,7 +310,7 @@ fn race(seed: u64) -> Option<ErrorCode> {
 // proves: T-6
 #[test]
 fn seeded_writers_lose_no_row_to_a_replace() {
-    let ends = Vec::from_iter((0..number("SEEDS").unwrap_or(300)).map(race));
+    let ends = Vec::from_iter((0..number("SEEDS").unwrap_or(600)).map(race));
     for end in [None, Some(ErrorCode::Superseded), Some(ErrorCode::LateWrites)] {
         assert!(ends.contains(&end), "never reached: {end:?}");
     }

@@ -148,9 +148,9 @@ impl Servers {
     }
 
     /// An insert begins when the record says that the EXCHANGE is being sent.
-    fn begin_at_the_dispatch(&self) {
+    fn begin_at_the_dispatch(&self, step: Step) {
         if self.world.phase().is_some_and(|phase| phase.is_dispatched()) && self.writes().begun == 0 {
-            self.begin(Step::Running);
+            self.begin(step);
         }
     }
 }
@@ -295,7 +295,7 @@ fn a_long_insert_blocks_the_cleanup_and_every_retry_hears_of_its_rows() {
     let mut pass = || {
         servers.world.advance(31_000);
         let lives = || {
-            servers.begin_at_the_dispatch();
+            servers.begin_at_the_dispatch(Step::Running);
             true
         };
         servers.pass(&intent, &mut tracker, lives).expect("no crash")
@@ -317,6 +317,37 @@ fn a_long_insert_blocks_the_cleanup_and_every_retry_hears_of_its_rows() {
     }
     assert_tables(&servers.world, 25, &[OLD, 22, 23, 24]);
     assert_eq!(code(&servers.publish(&intent, || {})), (End::Failed, Some(ErrorCode::LateWrites)));
+}
+
+// proves: G-7
+#[test]
+fn a_queued_insert_is_awaited_until_its_flush_has_ended() {
+    let (servers, intent, mut tracker) = (Servers::new(), guarded(CANDIDATE, Some(0)), Tracker::default());
+    for end in [End::Waiting, End::Waiting, End::Failed] {
+        let lives = || {
+            servers.begin_at_the_dispatch(Step::Queued);
+            true
+        };
+        assert_eq!(servers.pass(&intent, &mut tracker, lives).map(|report| report.end), Some(end));
+        servers.go_on(0);
+    }
+    assert!(servers.exists(OLD));
+}
+
+/// The look before an expiry would not see it.
+// proves: G-7
+#[test]
+fn a_table_with_a_late_mutation_never_expires() {
+    let servers = Servers::new();
+    let mutate =
+        || servers.writes().mutations.extend((servers.world.at(TARGET)[0] == Some(NEW)).then_some((OLD, 1)));
+    assert_eq!(
+        code(&servers.publish(&guarded(CANDIDATE, None), mutate)),
+        (End::Failed, Some(ErrorCode::LateWrites))
+    );
+    servers.world.advance(2 * DAY_MS);
+    servers.keep_up();
+    assert!(servers.exists(OLD));
 }
 
 // proves: G-7

@@ -88,12 +88,15 @@ pub(crate) fn configured_dictionaries() -> Inner {
 }
 
 /// Size, detached parts, and what the server itself counts as dependent.
+///
+/// The subquery is named in the WHERE clause, because a stack splits each read at its first FROM.
 pub(crate) fn table_uses(database: &str, names: &[&str]) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, name, toUInt64(ifNull(total_bytes, 0)) AS bytes, \
-         toUInt8(name IN (SELECT table FROM system.detached_parts WHERE database = {0} AND table IN ({1}) AND reason = '')) AS detached, \
+         toUInt8(has(with_detached_parts, name)) AS detached, \
          loading_dependent_database AS dependent_databases, loading_dependent_table AS dependent_tables \
-         FROM system.tables WHERE database = {0} AND name IN ({1})",
+         FROM system.tables WHERE database = {0} AND name IN ({1}) AND NOT ignore(\
+         (SELECT groupUniqArray(table) FROM system.detached_parts WHERE database = {0} AND table IN ({1}) AND reason = '') AS with_detached_parts)",
         literal(database),
         literals(names.iter().copied())
     ))

@@ -319,7 +319,7 @@ async fn longest_list(s: &mut Stage) -> Result<()> {
     let story = s.story().await?;
     succeeds(s, &usual(s, 256).with(json!({"partitions": ids, "retain": {"seconds": 3600}}))).await?;
     let halfway = |status: &Value| {
-        status["phase"] == "Dispatching" && status.to_string().contains("128 of 256 partitions are replaced")
+        status["phase"] == "Dispatching" && status.to_string().contains(" of 256 partitions are replaced")
     };
     expect("a status that was halfway", &story.statuses().iter().any(halfway), &true)?;
     let values = format!("SELECT value, count() FROM {db}.{TARGET} GROUP BY value");

@@ -57,7 +57,8 @@ pub async fn too_large(s: &mut Stage) -> Result<()> {
 // proves: X-6
 pub async fn detached_parts(s: &mut Stage) -> Result<()> {
     build(s, "orders", &[1, 1001]).await?;
-    s.on_first("ALTER TABLE {db}.orders DETACH PARTITION 1").await?;
+    has_ids(s, "orders", "1 1001").await?;
+    s.on_first("ALTER TABLE {db}.orders DETACH PARTITION 1 SETTINGS alter_sync = 2").await?;
     let first = candidate(s, "pub_1", 2).await?;
     says(&publish(s, &first, "Blocked", "TARGET_INVALID").await?["status"]["error"], "has detached parts")?;
     let discarding = Publication { name: format!("{}-discarding", first.name), ..first }

@@ -90,10 +90,10 @@ fn a_rollback_goes_by_a_placement_only_if_its_own_generation_was_placed() {
 
 // proves: X-6
 #[test]
-fn a_rollback_protects_writes_only_if_it_goes_back_over_a_rebuild() {
+fn a_rollback_over_a_rebuild_protects_the_writes_since_that_rebuild() {
     let all = [retained(1), Retained { rebuilt: true, ..retained(2) }, retained(3)];
     let since = Some(Protected::SinceRebuild(digest(2)));
-    for (restores, expected) in [(1, since), (2, since), (3, None)] {
+    for (restores, expected) in [(1, since), (2, since), (3, Some(Protected::SincePublication))] {
         let retention = Retention::asked(None, Some(digest(restores)));
         assert_eq!(
             Protected::by(&Terms { refuses_writes: true, retention, ..Terms::default() }, &all),
