@@ -79,24 +79,24 @@ impl LastWrite {
 
 /// Which writes a publication must not discard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Protected {
-    SinceCandidate,
+pub(crate) enum ProtectedSince {
+    Candidate,
     /// Those since the live table was published.
-    SincePublication,
+    Publication,
     /// Those since the switch of the rebuild with this operation id.
-    SinceRebuild(Digest),
+    Rebuild(Digest),
 }
 
-impl Protected {
+impl ProtectedSince {
     pub(crate) fn by(terms: &Terms, generations: &[Retained]) -> Option<Self> {
         if !terms.watches_writes() || terms.discards_writes {
             return None;
         }
-        let Some(restored) = terms.retention.restores else { return Some(Self::SinceCandidate) };
+        let Some(restored) = terms.retention.restores else { return Some(Self::Candidate) };
         let mut since = generations.iter().skip_while(|kept| kept.operation != restored);
-        let rebuilt = since.find(|kept| kept.rebuilt).map(|kept| Self::SinceRebuild(kept.operation));
+        let rebuilt = since.find(|kept| kept.rebuilt).map(|kept| Self::Rebuild(kept.operation));
         // The partitions of a twin are judged by their block numbers, in [`twin_hides_writes`].
-        rebuilt.or((!terms.partitions.apply()).then_some(Self::SincePublication))
+        rebuilt.or((!terms.partitions.apply()).then_some(Self::Publication))
     }
 }
 
@@ -154,23 +154,23 @@ impl<'a> Writes<'a> {
     /// `partitions` is empty for a whole table.
     pub(crate) fn judge(
         &self,
-        protected: Protected,
+        protected: ProtectedSince,
         names: &Names,
         partitions: &[String],
     ) -> Result<(), Finding> {
         let Names { target, candidate, .. } = names;
         let (what, remedy) = match protected {
             // The load of an overlapping refresh is meant to be replaced. A rebuild's copy has the rows of writers.
-            Protected::SinceCandidate
+            ProtectedSince::Candidate
                 if partitions.is_empty() && self.published.is_some_and(|load| load.rebuild.is_none()) =>
             {
                 return Ok(());
             }
-            Protected::SinceCandidate if self.candidate_has_new_nodes => {
+            ProtectedSince::Candidate if self.candidate_has_new_nodes => {
                 let question = format!("whether {target} was written to after the candidate was created");
                 return Err(cannot_tell(Rule::X6, candidate, &question));
             }
-            Protected::SinceCandidate => match self.later_writes(partitions).as_slice() {
+            ProtectedSince::Candidate => match self.later_writes(partitions).as_slice() {
                 [] => return Ok(()),
                 later if later.iter().all(|write| write.is_tie(self.created)) => (
                     format!(
@@ -180,17 +180,17 @@ impl<'a> Writes<'a> {
                 ),
                 _ => (format!("was written to after {candidate} was created"), STOP_WRITERS),
             },
-            Protected::SincePublication if self.published.is_none() => match self.published_at {
+            ProtectedSince::Publication if self.published.is_none() => match self.published_at {
                 Some(before) if !has_moved(before, &positions(&self.live)) => return Ok(()),
                 Some(_) => {
                     ("was written to since it was published, and a rollback would hide that".to_owned(), HIDE)
                 }
                 None => (CANNOT_TELL.to_owned(), HIDE),
             },
-            Protected::SinceRebuild(rebuild) if !self.is_as_rebuilt(rebuild) => {
+            ProtectedSince::Rebuild(rebuild) if !self.is_as_rebuilt(rebuild) => {
                 ("may have rows from after its rebuild".to_owned(), UNDO)
             }
-            Protected::SincePublication | Protected::SinceRebuild(_) => return Ok(()),
+            ProtectedSince::Publication | ProtectedSince::Rebuild(_) => return Ok(()),
         };
         Err(refusal(target, &what, remedy))
     }

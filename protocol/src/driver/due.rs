@@ -21,7 +21,7 @@ pub struct Upkeep {
 pub(crate) enum Task {
     /// Finish the move that holds the record.
     Resume,
-    Move(Retained, Destination),
+    Move(Box<Retained>, Destination),
 }
 
 impl Upkeep {
@@ -56,7 +56,8 @@ impl Upkeep {
             return Some((0, Task::Resume));
         }
         let generations = record.generations();
-        let expiry = |due_ms, kept: &Retained| (due_ms, Task::Move(kept.clone(), Destination::Dropped));
+        let expiry =
+            |due_ms, kept: &Retained| (due_ms, Task::Move(Box::new(kept.clone()), Destination::Dropped));
         let is_open = |(_, task): &(u64, Task)| !except.contains(task);
         if generations.len() > RETAINED_MAX {
             // A twin that nobody asked to keep must not push out a table that somebody did, and nothing pushes out late writes.
@@ -74,7 +75,7 @@ impl Upkeep {
         let given_up_ms = record.payload.updated_ms.saturating_add(self.grace_ms);
         let given_up = (generations.iter())
             .filter(|kept| kept.is_staged(&record.payload.names.target) && !self.wanted.contains(&kept.name))
-            .map(|kept| (given_up_ms, Task::Move(kept.clone(), Destination::Retired)));
+            .map(|kept| (given_up_ms, Task::Move(Box::new(kept.clone()), Destination::Retired)));
         let expiries = generations.iter().map(|kept| expiry(kept.until_ms, kept));
         expiries.chain(given_up).filter(is_open).min_by_key(|(due_ms, _)| *due_ms)
     }

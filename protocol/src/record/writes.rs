@@ -88,7 +88,7 @@ impl Record {
                 retention.seconds.get_or_insert(RETAIN_SECONDS_DEFAULT);
             }
             OldTable::Empty if retention.by_default => {
-                (retention.seconds, retention.by_default) = (None, false)
+                (retention.seconds, retention.by_default) = (None, false);
             }
             OldTable::Empty | OldTable::Untouched => {}
         }

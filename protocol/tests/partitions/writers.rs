@@ -266,7 +266,7 @@ fn race(seed: u64) -> Option<ErrorCode> {
         match &report {
             None => tracker = Tracker::default(),
             Some(Report { requeue, .. }) => {
-                busy.wait(&mut busy.clients(), if let Requeue::AfterMs(ms) = requeue { *ms } else { 1 })
+                busy.wait(&mut busy.clients(), if let Requeue::AfterMs(ms) = requeue { *ms } else { 1 });
             }
         }
         last = report.or(last);

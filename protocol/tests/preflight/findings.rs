@@ -285,7 +285,7 @@ fn a_view_that_would_go_stale_needs_the_word_of_the_author() {
             "CREATE MATERIALIZED VIEW db.mv {refresh}TO db.sums (`id` UInt64) AS SELECT id FROM db.t"
         );
         let change = |answer: &mut PreflightAnswer| {
-            answer.replicas[1].definitions.push(define("MaterializedView", "mv", &text))
+            answer.replicas[1].definitions.push(define("MaterializedView", "mv", &text));
         };
         let found = by_default(true, &[DependentKind::MaterializedView], &change);
         assert_eq!(

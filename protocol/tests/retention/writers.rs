@@ -22,6 +22,7 @@ use publication_protocol::driver::{End, ObjectState, Report, Requeue, Tracker, u
 use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::record::Retention;
 use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
@@ -149,7 +150,7 @@ impl Servers {
 
     /// An insert begins when the record says that the EXCHANGE is being sent.
     fn begin_at_the_dispatch(&self, step: Step) {
-        if self.world.phase().is_some_and(|phase| phase.is_dispatched()) && self.writes().begun == 0 {
+        if self.world.phase().is_some_and(Phase::is_dispatched) && self.writes().begun == 0 {
             self.begin(step);
         }
     }
@@ -262,12 +263,13 @@ fn race(seed: u64) -> Option<ErrorCode> {
                 break;
             }
             Some(Report { requeue, .. }) => {
-                servers.world.advance(if let Requeue::AfterMs(ms) = requeue { *ms } else { 1 })
+                servers.world.advance(if let Requeue::AfterMs(ms) = requeue { *ms } else { 1 });
             }
         }
         servers.go_on(0);
     }
-    let (end, found) = code(&last.unwrap_or_else(|| panic!("seed {seed} does not end")));
+    assert!(last.is_some(), "seed {seed} does not end");
+    let (end, found) = code(&last.expect("an end"));
     (0..8).for_each(|_| servers.go_on(0));
     let was_written = servers.writes().stored.contains_key(&OLD);
     assert_eq!(end == End::Failed, was_written, "seed {seed}: {found:?}");

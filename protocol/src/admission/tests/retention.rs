@@ -3,7 +3,7 @@ use crate::admission::activity::{ActivityAnswer, ReplicaActivity};
 use crate::admission::leftover::Leftover;
 use crate::admission::placed::in_force;
 use crate::admission::retention::{check_undivided, forgotten, is_below, restored};
-use crate::admission::writes::Protected;
+use crate::admission::writes::ProtectedSince;
 use crate::observation::generation::GenerationIdentity;
 use crate::record::{Retained, Retention, StoredRecord};
 use crate::types::identity::Names;
@@ -92,11 +92,11 @@ fn a_rollback_goes_by_a_placement_only_if_its_own_generation_was_placed() {
 #[test]
 fn a_rollback_over_a_rebuild_protects_the_writes_since_that_rebuild() {
     let all = [retained(1), Retained { rebuilt: true, ..retained(2) }, retained(3)];
-    let since = Some(Protected::SinceRebuild(digest(2)));
-    for (restores, expected) in [(1, since), (2, since), (3, Some(Protected::SincePublication))] {
+    let since = Some(ProtectedSince::Rebuild(digest(2)));
+    for (restores, expected) in [(1, since), (2, since), (3, Some(ProtectedSince::Publication))] {
         let retention = Retention::asked(None, Some(digest(restores)));
         assert_eq!(
-            Protected::by(&Terms { refuses_writes: true, retention, ..Terms::default() }, &all),
+            ProtectedSince::by(&Terms { refuses_writes: true, retention, ..Terms::default() }, &all),
             expected
         );
     }

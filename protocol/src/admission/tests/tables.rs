@@ -3,7 +3,7 @@ use crate::admission::age::{self, Creation, Creations};
 use crate::admission::new_table::{self, Place};
 use crate::admission::placed::{Located, appeared, shard_without_holder};
 use crate::admission::revalidation::{Revalidation, revalidate};
-use crate::admission::writes::{LastWrite, Numbering, Protected, Writes};
+use crate::admission::writes::{LastWrite, Numbering, ProtectedSince, Writes};
 use crate::admission::{is_behind, unsuitable_database};
 use crate::observation::database::LAZY_TABLES;
 use crate::observation::generation::TableFact;
@@ -64,7 +64,7 @@ fn a_write_counts_after_the_creation_of_the_candidate_if_that_is_known() {
         let tables = vec![created(NEW, 50, nodes_late_seconds)];
         let answer = Creations { tables, writes: vec![written(OLD, write)], failures: Vec::new() };
         let writes = Writes::of(&replacing(OLD, NEW), None, &answer).unwrap();
-        assert_eq!(writes.judge(Protected::SinceCandidate, &names(), &[]).err().map(|it| it.code), code);
+        assert_eq!(writes.judge(ProtectedSince::Candidate, &names(), &[]).err().map(|it| it.code), code);
     }
 }
 
@@ -82,7 +82,7 @@ fn a_rollback_over_a_rebuild_goes_ahead_only_while_the_table_is_as_that_rebuild_
     for (write, rebuild, goes_ahead) in [(60, 1, true), (61, 1, false), (60, 2, false)] {
         let answer = answer(write);
         let writes = Writes::of(&replacing(NEW, OLD), Some(&record), &answer).unwrap();
-        assert_eq!(writes.judge(Protected::SinceRebuild(digest(rebuild)), &names(), &[]).is_ok(), goes_ahead);
+        assert_eq!(writes.judge(ProtectedSince::Rebuild(digest(rebuild)), &names(), &[]).is_ok(), goes_ahead);
     }
 }
 

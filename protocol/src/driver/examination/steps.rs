@@ -10,7 +10,7 @@ use crate::admission::partitions::{self, is_a_target};
 use crate::admission::placed::{in_force, locate};
 use crate::admission::rebuild::{self, Gate};
 use crate::admission::references::{self, Survey};
-use crate::admission::writes::{Protected, Writes, in_flight, twin_hides_writes};
+use crate::admission::writes::{ProtectedSince, Writes, in_flight, twin_hides_writes};
 use crate::admission::{Admitted, admit, age, inventory, preflight, retention};
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
@@ -347,7 +347,9 @@ impl<'a> Examination<'a> {
         tables: &[ReplicaTables],
         warnings: &[Finding],
     ) -> Result<(), Stop> {
-        let Some(protected) = Protected::by(&self.intent.terms, &self.generations()) else { return Ok(()) };
+        let Some(protected) = ProtectedSince::by(&self.intent.terms, &self.generations()) else {
+            return Ok(());
+        };
         self.writes(names, tables)?.judge(protected, names, &self.intent.terms.partitions.list)?;
         // Nothing tells which partitions a running INSERT will reach.
         let writers = warnings.iter().filter(|it| it.is_about(Rule::N3) && !names.is_partial());

@@ -85,14 +85,14 @@ pub(super) fn next(
             Then::end(End::Waiting, vec![held_by(stored)], Requeue::AfterMs(again_ms))
         }
         _ if pass.is_forbidden() || tick.stopping => Then::HoldBack,
-        (Task::Move(generation, to), None) => Moving::begin(pass, stored, generation, to),
+        (Task::Move(generation, to), None) => Moving::begin(pass, stored, *generation, to),
     }
 }
 
 impl Chores {
     /// The reason may concern one retained table only, so the others get their turn before it is reported.
     pub(super) fn skip(&mut self, planned: &PlannedMove, why: Finding) {
-        self.refused.push(Task::Move(planned.generation.clone(), planned.to.clone()));
+        self.refused.push(Task::Move(Box::new(planned.generation.clone()), planned.to.clone()));
         self.refusal.get_or_insert(why);
     }
 
