@@ -189,7 +189,7 @@ async fn optional(s: &mut Stage) -> Result<()> {
     expect("exit code", &s.env.operator(0)?.terminate(GRACE).await?, &0)?;
     let said =
         desk.run(s, &["--query", &query, "--timeout", "0", "--name", "first"], 2, "Loaded 7 rows").await?;
-    expect(&format!("the note in\n{said}"), &said.contains("before the load: it is busy, stopped"), &true)?;
+    expect(&format!("the note in\n{said}"), &said.contains("before the load: it is busy or stopped"), &true)?;
     expect("plans that are left", &plans(s, &desk.space).await?.len(), &0)?;
 
     s.one_operator().await?;

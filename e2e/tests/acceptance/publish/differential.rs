@@ -72,6 +72,10 @@ async fn play(s: &Stage, desk: &Desk, plain: &str, case: &Generated) -> Result<(
     let whole = state(s, plain, "1").await?;
     expect("the published table", &state(s, target, "1").await?, &whole)?;
 
+    // 25.8 refuses every ALTER of a table with an inline disk, so its inserts cannot be delayed.
+    if first.sql(&format!("SHOW CREATE TABLE {database}.{plain}")).await?.contains("disk = disk(") {
+        return Ok(());
+    }
     let partition = first.sql(&format!("SELECT _partition_id FROM {database}.{plain} WHERE id = 24")).await?;
     let partition = partition.trim();
     let stored = format!(

@@ -94,7 +94,9 @@ async fn whole_tables(s: &mut Stage) -> Result<()> {
     let rollback = format!("publication-operator rollback {}.orders -n {}", s.database, desk.space);
     expect(
         "a rollback that hides a row",
-        &s.shell(&rollback).await.is_err_and(|it| it.to_string().contains("--hide-new-rows")),
+        &s.shell(&format!("{rollback} >&2"))
+            .await
+            .is_err_and(|it| it.to_string().contains("--hide-new-rows")),
         &true,
     )?;
     has_ids(s, "4 5").await?;
