@@ -79,7 +79,7 @@ async fn in_a_definition(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
     s.grant_besides("--rebuild-creates").await?;
     s.merge_tree("events", COLUMNS, "", "ORDER BY id").await?;
-    sql(s, &["INSERT INTO events VALUES (1, 'a')"]).await?;
+    sql(s, &["INSERT INTO events (id, value) VALUES (1, 'a')"]).await?;
     let (secret, database) = (secret(), &s.database);
     let sealed = format!("encrypt('aes-128-ecb', value, '{secret}')");
     let definition = format!(
