@@ -88,9 +88,10 @@ pub async fn not_set_up(s: &mut Stage) -> Result<()> {
     certifier.has_left_nothing(s).await?;
 
     s.platform(|cluster| cluster["spec"]["access"][0]["approval"] = json!("Required")).await?;
+    let before = s.executed("EXCHANGE").await?;
     let report = certifier.run(s, &["--only", "second"], 3).await?;
     says(&report, "second", "APPROVAL_REQUIRED")?;
-    expect("EXCHANGE statements without an approval", &s.executed("EXCHANGE").await?, &vec![1])?;
+    expect("EXCHANGE statements without an approval", &s.executed("EXCHANGE").await?, &before)?;
     certifier.has_left_nothing(s).await
 }
 
