@@ -9,6 +9,18 @@ use crate::sql::shape::{CLAUSES, Shape, column_clauses, column_name};
 /// The suggested ALTER statements are left out if they are longer than this, because the status would cut them off.
 const ADVICE_BYTES_MAX: usize = 1_000;
 
+/// The settings of granules and disks that ALTER cannot change, or not for the rows that a table has already.
+const FIXED_SETTINGS: [&str; 8] = [
+    "index_granularity",
+    "index_granularity_bytes",
+    "enable_mixed_granularity_parts",
+    "use_const_adaptive_granularity",
+    "enable_index_granularity_compression",
+    "storage_policy",
+    "disk",
+    "table_disk",
+];
+
 /// Gives a diff of the two definitions: `-` before each line that only the old table has, and `+` before each that only the new one
 /// has.
 pub fn difference(old: &Shape, new: &Shape) -> Vec<String> {
@@ -131,14 +143,14 @@ fn can_modify(old: &Shape, name: &str, before: &str, after: &str) -> bool {
 
 fn setting_commands(old: &Shape, new: &Shape) -> Option<Vec<String>> {
     let (old, new) = (old.settings(), new.settings());
-    let reset =
-        old.keys().filter(|name| !new.contains_key(*name)).map(|name| format!("RESET SETTING {name}"));
+    let reset = old.keys().filter(|name| !new.contains_key(*name));
+    let reset = reset.map(|name| (name, format!("RESET SETTING {name}")));
     let changed = new.iter().filter(|(name, value)| old.get(*name) != Some(value));
-    let commands =
-        Vec::from_iter(reset.chain(changed.map(|(name, value)| format!("MODIFY SETTING {name} = {value}"))));
-    let is_fixed =
-        |command: &String| ["granularity", "storage_policy", "disk"].iter().any(|it| command.contains(it));
-    (!commands.iter().any(is_fixed)).then_some(commands)
+    let changed = changed.map(|(name, value)| (name, format!("MODIFY SETTING {name} = {value}")));
+    reset
+        .chain(changed)
+        .map(|(name, command)| (!FIXED_SETTINGS.contains(&name.as_str())).then_some(command))
+        .collect()
 }
 
 #[cfg(test)]
@@ -165,6 +177,25 @@ mod tests {
             ("ORDER BY a SETTINGS x = 2, y = 1", "+ SETTINGS x = 2, y = 1"),
         ] {
             assert_eq!(difference(&old, &table(other)).pop().unwrap(), added);
+        }
+    }
+
+    // proves: Y-16
+    #[test]
+    fn only_its_whole_name_makes_a_setting_one_that_alter_cannot_change() {
+        let table = |more: &str| {
+            Shape::parse(&format!("(`a` UInt8) ENGINE = MergeTree ORDER BY a SETTINGS x = 1{more}")).unwrap()
+        };
+        for (setting, can_alter) in [
+            ("min_free_disk_bytes_to_perform_insert = 1", true),
+            ("merge_workload = 'disk'", true),
+            ("disk = 'cold'", false),
+            ("storage_policy = 'cold'", false),
+            ("index_granularity = 1024", false),
+        ] {
+            let (without, with) = (table(""), table(&format!(", {setting}")));
+            assert_eq!(alter_instead("t", &without, &with).is_some(), can_alter, "{setting}");
+            assert_eq!(alter_instead("t", &with, &without).is_some(), can_alter, "{setting}");
         }
     }
 }
