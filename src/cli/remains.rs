@@ -3,6 +3,7 @@
 
 use crate::api::ClusterPublicationStatus;
 use crate::clickhouse::catalog::remains::Remains;
+use publication_protocol::types::text::amount;
 use std::collections::BTreeMap;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -53,7 +54,9 @@ impl Comparison {
     /// Words a fate other than [`Fate::Kept`].
     pub(super) fn doubt(&self, table: &str) -> String {
         let sign = match self.published_rows.filter(|it| *it != self.rows) {
-            Some(published) => format!("it has {} rows, and was published with {published}", self.rows),
+            Some(published) => {
+                format!("it has {}, and was published with {published}", amount(self.rows, "row"))
+            }
             None => "it has other parts than were published".to_owned(),
         };
         format!(

@@ -10,6 +10,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::RowExpectation;
 use crate::types::remedies;
 use crate::types::rule::Rule;
+use crate::types::text::amount;
 
 impl Judge<'_> {
     /// The rows of the candidate, whose replica groups these are.
@@ -132,7 +133,7 @@ pub fn unhealthy(h: &Health, replicas: u64) -> Option<String> {
         (h.queue_size > 0, format!("queue_size = {}", h.queue_size)),
         (h.lost_parts > 0, format!("lost_part_count = {}", h.lost_parts)),
         (h.parts_to_check > 0, format!("parts_to_check = {}", h.parts_to_check)),
-        (h.unfinished_mutations > 0, format!("{} unfinished mutations", h.unfinished_mutations)),
+        (h.unfinished_mutations > 0, amount(h.unfinished_mutations, "unfinished mutation")),
         (h.total_replicas != replicas, format!("total_replicas = {} of {replicas}", h.total_replicas)),
         (h.active_replicas != replicas, format!("active_replicas = {} of {replicas}", h.active_replicas)),
         (

@@ -9,6 +9,7 @@ use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
+use crate::types::text::amount;
 
 /// D-1: whether everything still holds as PREPARED bound it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,7 +85,8 @@ fn extra_replica(admitted: &Admitted, answer: &ReplicasAnswer) -> Option<Finding
         let found = own.filter_map(|its| its.health.as_ref()).map(|health| health.total_replicas).max()?;
         (found > group.len() as u64).then(|| {
             let message = format!(
-                "candidate: {found} replicas in Keeper, {} has {}",
+                "candidate: {} in Keeper, {} has {}",
+                amount(found, "replica"),
                 whole(&groups, group),
                 group.len()
             );

@@ -10,6 +10,7 @@ use super::Document;
 use crate::observation::inventory::Inventory;
 use crate::record::digests;
 use crate::types::identity::Names;
+use crate::types::text::amount_as;
 use std::fmt;
 
 /// What is wrong with a receipt.
@@ -88,7 +89,7 @@ fn bound(document: &Document, flaws: &mut Flaws) {
         "the replicas do not match the inventory digest (A-5, B-1)".into()
     });
     flaws.unless(account.rows.admits(account.row_count), "RowCountOutside", || {
-        format!("{} rows do not meet the expectation (B-8)", account.row_count)
+        format!("{} not meet the expectation (B-8)", amount_as(account.row_count, "row does", "rows do"))
     });
 }
 

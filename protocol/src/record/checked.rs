@@ -1,6 +1,7 @@
 //! what the record keeps of an operation's checks and approval. Counts only, never a value or SQL text.
 
 use crate::types::canonical::{Canonical, Digest};
+use crate::types::text::amount_as;
 use serde::{Deserialize, Serialize};
 
 /// What a check tests.
@@ -65,7 +66,7 @@ impl CheckResult {
             CheckKind::Reference => ("row has no parent", "rows have no parent"),
             CheckKind::Sql => ("row matches the query", "rows match the query"),
         };
-        (self.count > 0).then(|| format!("{} {}", self.count, if self.count == 1 { one } else { many }))
+        (self.count > 0).then(|| amount_as(self.count, one, many))
     }
 }
 

@@ -322,7 +322,7 @@ fn every_field_of_an_unhealthy_candidate_is_named_k25() {
         (|h| h.total_replicas = 1, "total_replicas = 1 of 2"),
         (|h| h.log_pointer = 4, "log_pointer = 4 behind 4"),
         (|h| h.keeper_exception = true, "zookeeper_exception"),
-        (|h| h.unfinished_mutations = 1, "1 unfinished mutations"),
+        (|h| h.unfinished_mutations = 1, "1 unfinished mutation"),
     ];
     let unwritten = Health { log_pointer: 0, log_max_index: 0, ..healthy(2) };
     assert_eq!(unhealthy(&unwritten, 2), None, "no log to be behind of");

@@ -1,6 +1,7 @@
 //! Computes the rows that each shard must have, and compares them with what a server has.
 
 use super::verdict::Difference;
+use publication_protocol::types::text::amount;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -133,8 +134,8 @@ impl Placed {
         let described = Vec::from_iter(described);
         (!described.is_empty()).then(|| Difference {
             server: Some(server.address.clone()),
-            expected: format!("{} rows in {table}", expected.len()),
-            found: format!("{} rows: {}", found.len(), described.join("; ")),
+            expected: format!("{} in {table}", amount(expected.len(), "row")),
+            found: format!("{}: {}", amount(found.len(), "row"), described.join("; ")),
         })
     }
 }
@@ -173,7 +174,7 @@ mod tests {
         let placed = Placed::by_key(std::slice::from_ref(&server), [(1, 5), (2, 6)]);
         let found = |rows: &[Row]| placed.compare("t", &server, rows).map(|it| it.found);
         assert_eq!(found(&[(2, 6), (1, 5)]), None);
-        assert_eq!(found(&[(1, 5)]).unwrap(), "1 rows: 1 missing, such as (2, 6)");
+        assert_eq!(found(&[(1, 5)]).unwrap(), "1 row: 1 missing, such as (2, 6)");
         assert_eq!(found(&[(1, 5), (1, 5), (2, 6)]).unwrap(), "3 rows: 1 unexpected, such as (1, 5)");
         let changed = "2 rows: 1 missing, such as (2, 6); 1 unexpected, such as (2, 7)";
         assert_eq!(found(&[(1, 5), (2, 7)]).unwrap(), changed);

@@ -6,6 +6,7 @@ use super::watch::{Followed, Shown};
 use crate::api::{ClusterPublication, Outcome, PublicationSet};
 use crate::presentation::audit::{AuditView, Audited};
 use crate::presentation::text::columns;
+use publication_protocol::types::text::amount;
 use serde::Serialize;
 
 #[derive(Debug, PartialEq, Serialize)]
@@ -102,7 +103,7 @@ impl Shown for SetView {
 
     fn title(&self) -> String {
         let count = self.tables.len();
-        format!("{}: a set of {count} table{}\n", self.set, if count == 1 { "" } else { "s" })
+        format!("{}: a set of {}\n", self.set, amount(count, "table"))
     }
 
     fn screen(&self) -> String {

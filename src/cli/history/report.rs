@@ -9,6 +9,7 @@ use crate::presentation::text::columns;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use publication_protocol::admission::partitions;
+use publication_protocol::types::text::amount;
 use serde::Serialize;
 
 /// Hex digits of an operation id on a screen, and in a whole one.
@@ -61,7 +62,9 @@ impl Generation {
     fn label(&self) -> String {
         match self.partition_count {
             None => self.table.clone(),
-            Some(count) if self.partitions.is_empty() => format!("{} ({count} partitions)", self.table),
+            Some(count) if self.partitions.is_empty() => {
+                format!("{} ({})", self.table, amount(count, "partition"))
+            }
             Some(_) => format!("{} ({})", self.table, partitions::shown(&self.partitions)),
         }
     }

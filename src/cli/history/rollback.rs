@@ -17,6 +17,7 @@ use crate::loader::{Adjustment, Reversal, Target};
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
+use publication_protocol::types::text::amount;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -192,7 +193,7 @@ async fn hidden(args: &Args, submission: &Submission<'_>, table: &Table, old: &s
     };
     let count = match counted.await {
         Ok((live, kept)) if live >= kept => {
-            format!("about {} rows ({live} now, {kept} in {old})", live - kept)
+            format!("about {} ({live} now, {kept} in {old})", amount(live - kept, "row"))
         }
         Ok((live, kept)) => {
             format!("their number is unknown, because rows were also removed ({live} now, {kept} in {old})")

@@ -11,6 +11,7 @@ use crate::cli::target::{Table, qualified};
 use crate::environment::kube_now;
 use kube::{Api, ResourceExt};
 use publication_protocol::types::canonical::Canonical;
+use publication_protocol::types::text::amount;
 
 const NAME_PREFIX_MAX: usize = 40;
 
@@ -43,7 +44,7 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     }
     let mut tables = restoring(&set, &named::all(&client, Some(&namespace)).await?).map_err(Stop::Refused)?;
     tables.iter_mut().for_each(|table| table.discard_writes = args.hide_new_rows);
-    note(&format!("Rolling back the {} tables of set/{name}.", tables.len()));
+    note(&format!("Rolling back the {} of set/{name}.", amount(tables.len(), "table")));
     submission.follow(&submission.create(&Spec { tables, ..submission.spec.clone() }, &[]).await?).await
 }
 

@@ -2,7 +2,7 @@
 
 use super::login::is_loopback;
 use crate::clickhouse::catalog::survey::{GENERATED_CLUSTERS, KnownCluster};
-use publication_protocol::types::text::printable;
+use publication_protocol::types::text::{amount, printable};
 use std::collections::BTreeSet;
 
 const LISTED_MAX: usize = 50;
@@ -56,9 +56,8 @@ fn listed(cluster: &KnownCluster) -> String {
 
 /// Such as "4 servers in 2 shards".
 pub(super) fn size(cluster: &KnownCluster) -> String {
-    let counted = |count: usize, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
     let shards: BTreeSet<u32> = cluster.rows.iter().map(|row| row.shard).collect();
-    format!("{} in {}", counted(cluster.rows.len(), "server"), counted(shards.len(), "shard"))
+    format!("{} in {}", amount(cluster.rows.len(), "server"), amount(shards.len(), "shard"))
 }
 
 #[cfg(test)]

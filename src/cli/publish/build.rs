@@ -14,6 +14,7 @@ use crate::loader::{
 };
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
+use publication_protocol::types::text::amount;
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -222,7 +223,7 @@ async fn load(
     if let Some(warning) = query.upload.as_ref().map_or(Ok(None), |upload| upload.check_count(&loaded))? {
         note(&format!("warning: {warning}."));
     }
-    note(&format!("Loaded {} rows.", loaded.rows));
+    note(&format!("Loaded {}.", amount(loaded.rows, "row")));
     if !loaded.exact {
         let key = target.sorting_key();
         note(&format!(

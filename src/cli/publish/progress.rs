@@ -4,6 +4,7 @@ use crate::cli::display::changes::seconds;
 use crate::cli::output::CLEAR_LINE;
 use crate::loader::{Candidate, Progress, Upload};
 use crate::wait::Wait;
+use publication_protocol::types::text::amount;
 use std::convert::Infallible;
 use std::io::{IsTerminal, Write};
 
@@ -42,7 +43,7 @@ pub(super) async fn show(candidate: &Candidate<'_>, upload: Option<&Upload>) -> 
 fn describe(progress: &Progress) -> String {
     let percent = progress.read_rows.saturating_mul(100).checked_div(progress.total_rows_approx);
     let percent = percent.map(|percent| format!(", {}%", percent.min(100))).unwrap_or_default();
-    format!(", read {} rows, {} MiB{percent}", progress.read_rows, progress.read_bytes >> 20)
+    format!(", read {}, {} MiB{percent}", amount(progress.read_rows, "row"), progress.read_bytes >> 20)
 }
 
 fn bar((read, size): (u64, Option<u64>)) -> String {

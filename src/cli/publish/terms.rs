@@ -9,6 +9,7 @@ use crate::loader::{Candidate, Held, Loaded, Target};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 use publication_protocol::admission::partitions::shown;
+use publication_protocol::types::text::amount;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use strum::VariantNames;
@@ -178,11 +179,11 @@ impl Terms {
                 "the load returned no rows. To publish an empty table, pass --min-rows 0".to_owned()
             }
             (Some(least), ..) if count < least => {
-                format!("the candidate has {count} rows, but needs at least {least}")
+                format!("the candidate has {}, but needs at least {least}", amount(count, "row"))
             }
             // Merges may still bring other tables down to the bound.
             (_, Some(most), _) if count > most && loaded.exact => {
-                format!("the candidate has {count} rows, but may have at most {most}")
+                format!("the candidate has {}, but may have at most {most}", amount(count, "row"))
             }
             (.., Some(server)) if count > 0 && !self.allow_empty_shards => format!(
                 "the load returned no rows for the shard of {server}, which has some now. If that is meant, pass --allow-empty-shards"

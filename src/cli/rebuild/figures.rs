@@ -2,6 +2,7 @@
 
 use crate::api::{RebuildStep, RebuildVolume, TableRebuildSpec, TableRebuildStatus};
 use crate::presentation::text::size;
+use publication_protocol::types::text::amount;
 
 /// Says what the rebuild will cost, and what its writers will notice.
 pub(super) fn preview(spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
@@ -12,7 +13,7 @@ pub(super) fn preview(spec: &TableRebuildSpec, status: &TableRebuildStatus) -> S
     }
     let limit = if spec.filter.is_some() { "at most " } else { "" };
     let (rows, bytes) = (status.rows_left.unwrap_or(0), size(status.bytes_left.unwrap_or(0)));
-    lines.push(format!("To copy: {limit}{rows} rows, {bytes} uncompressed."));
+    lines.push(format!("To copy: {limit}{}, {bytes} uncompressed.", amount(rows, "row")));
     let writers = if status.writers.is_empty() { "none".to_owned() } else { status.writers.join("\n  ") };
     lines.push(format!("Writers of the last hour:\n  {writers}"));
     lines.extend(status.volumes.iter().map(room));
@@ -37,7 +38,7 @@ fn room(volume: &RebuildVolume) -> String {
 /// A terminal draws this line again and again, so it must stay short.
 pub(super) fn line(status: &TableRebuildStatus) -> String {
     let progress = status.progress.clone().unwrap_or_default();
-    let copied = || format!("{} rows copied", status.rows_copied.unwrap_or(0));
+    let copied = || format!("{} copied", amount(status.rows_copied.unwrap_or(0), "row"));
     let mut parts = vec![progress.summary.unwrap_or_else(copied)];
     parts.extend(progress.time_left.map(|left| format!("about {left} left")));
     parts.extend(on_disk(status));
@@ -55,7 +56,7 @@ pub(super) fn steps(status: &TableRebuildStatus) -> Vec<String> {
     let all = [("scan", progress.scan), ("copy", progress.copy), ("comparison", progress.comparison)];
     Vec::from_iter(all.into_iter().filter_map(|(name, step)| {
         let RebuildStep { rows_done, rows_total } = step?;
-        Some(format!("  {name}: {rows_done} of {rows_total} rows"))
+        Some(format!("  {name}: {rows_done} of {}", amount(rows_total, "row")))
     }))
 }
 

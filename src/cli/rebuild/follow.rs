@@ -22,6 +22,7 @@ use kube::ResourceExt;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::rule::Rule;
+use publication_protocol::types::text::{amount, amount_as};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
@@ -349,8 +350,11 @@ fn sizes(status: &TableRebuildStatus) -> String {
 
 fn left_behind(status: &TableRebuildStatus) -> String {
     let rows = status.rows_left_behind;
-    rows.map(|rows| format!("{rows} rows did not match the filter, and were left behind.\n"))
-        .unwrap_or_default()
+    rows.map(|rows| {
+        amount_as(rows, "row did not match the filter, and was", "rows did not match the filter, and were")
+            + " left behind.\n"
+    })
+    .unwrap_or_default()
 }
 
 fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
@@ -413,14 +417,19 @@ fn compared(comparison: &RebuildComparison, is_backfill: bool) -> String {
     let RebuildComparison { rows, rows_left_out, rows_expiring, columns_left_out, query_log_missing } =
         comparison;
     let of = if is_backfill { " of the sources" } else { "" };
-    let mut text = format!("{rows} rows{of} were compared before the switch.\n");
+    let mut text = amount_as(rows, &format!("row{of} was"), &format!("rows{of} were"))
+        + " compared before the switch.\n";
     let expiring = rows_expiring.unwrap_or(0);
     if expiring > 0 {
-        text += &format!("Not compared: {expiring} rows{of} that a TTL has expired, or expires soon.\n");
+        text += &format!(
+            "Not compared: {}{of} that a TTL has expired, or expires soon.\n",
+            amount(expiring, "row")
+        );
     }
     if *rows_left_out > expiring {
         let or = if is_backfill { ", or whose source merges rows and has no exact sum" } else { "" };
-        text += &format!("Not compared: {} rows that arrived last{or}.\n", rows_left_out - expiring);
+        text +=
+            &format!("Not compared: {} that arrived last{or}.\n", amount(rows_left_out - expiring, "row"));
     }
     if !columns_left_out.is_empty() {
         text += &format!("Not compared: the values of {}.\n", columns_left_out.join(", "));

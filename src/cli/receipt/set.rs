@@ -8,6 +8,7 @@ use crate::cli::output::tell;
 use crate::presentation::audit::AuditView;
 use crate::presentation::text::{columns, wrapped};
 use publication_protocol::receipt::{SetReceipt, verify_set};
+use publication_protocol::types::text::amount;
 use serde::Serialize;
 
 const WIDTH: usize = 110;
@@ -26,7 +27,8 @@ pub(super) fn document(receipt: &SetReceipt) -> String {
         AuditView::of_record(table.extension.checked.as_deref())
             .within(&screen::document(table), "Statements")
     });
-    let title = format!("A set of {} tables, with the digest {}\n", receipt.tables.len(), receipt.digest);
+    let title =
+        format!("A set of {}, with the digest {}\n", amount(receipt.tables.len(), "table"), receipt.digest);
     let approval = receipt
         .tables
         .iter()

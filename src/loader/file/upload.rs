@@ -8,6 +8,7 @@ use crate::loader::Loaded;
 use futures::FutureExt;
 use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Bytes, Frame};
+use publication_protocol::types::text::amount;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock};
 use tokio::sync::mpsc;
@@ -92,7 +93,8 @@ impl Upload {
         let Sent { rows, empty } = self.sent.get().ok_or_else(|| refused("it was not sent to its end"))?;
         if let Some(rows) = rows.filter(|rows| loaded.exact && *rows != loaded.rows) {
             return Err(Error::Unavailable(format!(
-                "the file has {rows} rows, but the candidate has {}",
+                "the file has {}, but the candidate has {}",
+                amount(rows, "row"),
                 loaded.rows
             )));
         }

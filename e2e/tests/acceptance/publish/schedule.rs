@@ -133,7 +133,7 @@ pub async fn late_run(s: &mut Stage) -> Result<()> {
     let seconds = scheduled.parse::<Timestamp>().context(scheduled)?.as_second();
 
     let pod = Pod::of(s, &desk, &job).await?;
-    pod.run(0, "Loaded 1 rows").await?;
+    pod.run(0, "Loaded 1 row.").await?;
     let content = format!("SELECT id, value FROM {}.orders", s.database);
     let wanted = format!("{seconds}\t{} $(CLICKHOUSE_PASSWORD) $$ $(JOB_NAME)", &scheduled[..10]);
     expect("the row", &s.env.cluster.sql(1, &content).await?.trim(), &wanted.as_str())?;

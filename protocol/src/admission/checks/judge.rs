@@ -11,6 +11,7 @@ use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
+use crate::types::text::amount;
 use std::collections::BTreeMap;
 
 /// The state of a candidate's checks and approval.
@@ -158,7 +159,8 @@ fn found(
     }
     if let Some((read, stored)) = planned.missed_rows(readings) {
         let why = format!(
-            "the query read {read} of the candidate's {stored} rows; a row policy may hide rows from it"
+            "the query read {read} of the candidate's {}; a row policy may hide rows from it",
+            amount(stored, "row")
         );
         return Err((Severity::Block, why));
     }

@@ -22,6 +22,7 @@ use crate::types::identity::Names;
 use crate::types::remedies::SAME_VIEW;
 use crate::types::rule::Rule;
 use crate::types::server_error::TIMEOUT_EXCEEDED;
+use crate::types::text::amount;
 
 const FIX_TABLE: &str = "Create that Distributed table over the target on every replica, with a supported sharding key (docs/guides/shards.md), or create a new object with another `spec.distributeBy`.";
 const FIX_COLUMN: &str = "Give the candidate the columns of the sharding key as stored columns, with the types that the Distributed table has.";
@@ -120,7 +121,8 @@ impl Distribution {
         }
         (*misplaced > 0).then(|| {
             let message = format!(
-                "distributeBy: {misplaced} of {rows} rows of the candidate on {replica} belong to another shard, by the sharding key of {}",
+                "distributeBy: {misplaced} of {} of the candidate on {replica} belong to another shard, by the sharding key of {}",
+                amount(rows, "row"),
                 self.distributed
             );
             Rule::P5.blocks(ErrorCode::CandidateInvalid, message).remedied(FIX_ROWS)

@@ -10,6 +10,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::remedies;
 use crate::types::rule::Rule;
+use crate::types::text::amount;
 use std::collections::BTreeSet;
 
 /// Every replica's name and facts, in the order of the inventory.
@@ -60,8 +61,8 @@ fn replica_set((side, name): (Side, &str), whole: &str, replicas: &Replicas<'_>)
             format!("; not in {whole}: {}", strangers.join(", "))
         };
         let message = format!(
-            "{field}: {name} has {} replicas in Keeper, {whole} has {} (read on {replica}){who}",
-            set.total,
+            "{field}: {name} has {} in Keeper, {whole} has {} (read on {replica}){who}",
+            amount(set.total, "replica"),
             replicas.len(),
         );
         let missing = strangers.is_empty() && set.total < replicas.len() as u64;

@@ -13,6 +13,7 @@ use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
+use crate::types::text::amount;
 
 /// What became of one reference. Counts only, never a value.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -213,7 +214,7 @@ fn found(measurement: &Measurement, scan: &Scan, rows: Option<u64>) -> Found {
     match (measurement.as_deref().map_err(|why| explain(why, Some(scan)))?, rows) {
         ([(read, _)], Some(rows)) if *read != rows => Err((
             Severity::Block,
-            format!("the scan read {read} of {rows} rows; a row policy may hide rows from it"),
+            format!("the scan read {read} of {}; a row policy may hide rows from it", amount(rows, "row")),
         )),
         ([(_, orphans)], _) => Ok(*orphans),
         _ => Err((Severity::Block, "the scan gave no result".to_owned())),
@@ -247,7 +248,7 @@ fn between(link: Link<'_>) -> String {
 
 fn orphans(link: Link<'_>, count: u64) -> String {
     let (child, parent) = (shown(link.child), shown(&link.reference.parent));
-    let rows = if count == 1 { "1 row".to_owned() } else { format!("{count} rows") };
+    let rows = amount(count, "row");
     if link.outgoing {
         format!("{rows} of {child} would have no parent in {parent}")
     } else {

@@ -21,6 +21,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RootId, ServerUuid, target_key};
 use crate::types::rule::Rule;
+use crate::types::text::amount_as;
 use compared::is_zero;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -257,7 +258,8 @@ impl Ending {
             Self::Switched { late_rows: None, .. } | Self::Unchanged => return None,
             Self::Switched { old_table, late_rows: Some(rows) } => {
                 let message = format!(
-                    "the table was switched, but the old one changed after the proof: {old_table} has {rows} rows that were not copied, or got a DELETE or an ALTER, or lost a part"
+                    "the table was switched, but the old one changed after the proof: {old_table} has {} not copied, or got a DELETE or an ALTER, or lost a part",
+                    amount_as(rows, "row that was", "rows that were")
                 );
                 Rule::Y8.blocks(ErrorCode::IdentityDrift, message).remedied(
                     "Repeat the change on the new table. The old one is kept until you run ALTER TABLE … RESET SETTING enable_block_number_column on it, on every replica. From ClickHouse 26.11, reset max_parts_in_total.",

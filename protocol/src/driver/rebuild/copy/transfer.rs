@@ -26,7 +26,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use crate::types::server_error::QueryError;
-use crate::types::text::printable;
+use crate::types::text::{amount, printable};
 use futures_util::future::{join, join_all};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -392,8 +392,9 @@ impl<'a> Batch<'a> {
             ""
         };
         let message = format!(
-            "the candidate has other values than the target{what} on {}, also after a second copy ({read} rows read, {stored} stored): {likeliest}look for a lossy codec, or a writer to the candidate",
+            "the candidate has other values than the target{what} on {}, also after a second copy ({} read, {stored} stored): {likeliest}look for a lossy codec, or a writer to the candidate",
             after[self.transfers[0].group].server.label,
+            amount(read, "row"),
         );
         Rule::Y5.blocks(ErrorCode::RowCountMismatch, message)
     }

@@ -12,6 +12,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::risk::Risk;
 use crate::types::rule::Rule;
+use crate::types::text::amount_as;
 use futures_util::future::try_join_all;
 use std::collections::BTreeSet;
 
@@ -59,8 +60,9 @@ impl KeptRows {
             "add LostHistory to spec.accept"
         };
         let message = format!(
-            "target: {rows} rows are past its TTL, but their parts keep them under an earlier TTL, and the new table would delete them; \
-             keep them with a TTL that covers the oldest, or {to_drop_them}"
+            "target: {} past its TTL, but their parts keep them under an earlier TTL, and the new table would delete them; \
+             keep them with a TTL that covers the oldest, or {to_drop_them}",
+            amount_as(rows, "row is", "rows are")
         );
         Err(Rule::Y15
             .blocks(ErrorCode::RowCountMismatch, message)

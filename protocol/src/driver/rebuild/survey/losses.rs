@@ -4,6 +4,7 @@ use crate::driver::rebuild::port::{Losses, Queries, Rows};
 use crate::driver::rebuild::reader::Reader;
 use crate::rebuild::chunks::chunk::scaled;
 use crate::types::server_error::QueryError;
+use crate::types::text::amount;
 
 impl Losses {
     /// It reads nothing unless there is a filter or another TTL. A backfill checks the history of its target itself.
@@ -22,8 +23,10 @@ impl Losses {
         let mut warnings = Vec::new();
         if self.unmatched + self.null > 0 {
             let rows = about(self.unmatched + self.null);
-            let mut warning =
-                format!("about {rows} of {table_rows} rows do not match the filter, and will be lost");
+            let mut warning = format!(
+                "about {rows} of {} do not match the filter, and will be lost",
+                amount(table_rows, "row")
+            );
             if self.null > 0 {
                 warning += &format!(
                     "; for about {} of them it is NULL, so add `OR … IS NULL` to keep those",
@@ -34,8 +37,9 @@ impl Losses {
         }
         if self.expired > 0 {
             warnings.push(format!(
-                "about {} of {table_rows} rows are past the new TTL but not the old one, and will be lost",
-                about(self.expired)
+                "about {} of {} are past the new TTL but not the old one, and will be lost",
+                about(self.expired),
+                amount(table_rows, "row")
             ));
         }
         warnings

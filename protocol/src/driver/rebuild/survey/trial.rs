@@ -22,13 +22,16 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use crate::types::server_error::{ACCESS_DENIED, QueryError, SYNTAX_ERROR};
+use crate::types::text::amount;
 
 /// The survey of a union has checked which servers replicate its candidate.
 pub(super) fn check_candidate(pairs: &[Pair<'_>], unites_copies: bool) -> Result<(), Finding> {
     if let Some((server, new)) = pairs.iter().map(Pair::candidate).find(|(_, new)| new.parts.rows() > 0) {
         let (table, rows, on) = (&new.name.table, new.parts.rows(), &server.label);
-        let message =
-            format!("candidate: {table} has {rows} rows on {on}, and must be empty; create a new table");
+        let message = format!(
+            "candidate: {table} has {} on {on}, and must be empty; create a new table",
+            amount(rows, "row")
+        );
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
     let is_alike = |one: &Pair<'_>, other: &Pair<'_>| {

@@ -17,6 +17,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::risk::Risk;
 use crate::types::rule::Rule;
+use crate::types::text::amount;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The sample has about this many runs of neighbouring rows, and the first run of each part. A server finds a run's keys in few granules.
@@ -149,7 +150,7 @@ fn indexed_elements(table: &Side, same: &[String]) -> Vec<String> {
 pub(crate) fn line(server: &str, rows: u64, overlap: Option<&Overlap>) -> String {
     let sample =
         overlap.map(|it| format!(", and {} of {} sampled are on another copy too", it.shared, it.sampled));
-    format!("{server}: {rows} rows{}", sample.unwrap_or_default())
+    format!("{server}: {}{}", amount(rows, "row"), sample.unwrap_or_default())
 }
 
 /// Fails if the engine would merge the rows of several copies by an order that nobody knows.

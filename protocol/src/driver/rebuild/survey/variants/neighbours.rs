@@ -11,6 +11,7 @@ use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::risk::Risk;
+use crate::types::text::amount;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The status has room for 16 warnings.
@@ -46,7 +47,7 @@ pub(super) async fn warnings(
         .unwrap_or_else(|why| vec![format!("the tables that must follow were not judged: {}", why.message)]);
     let more = lines.len().saturating_sub(LINES_MAX) + followers.len() - judged.len();
     all.extend(lines.into_iter().take(LINES_MAX));
-    all.extend((more > 0).then(|| format!("{more} more tables must follow")));
+    all.extend((more > 0).then(|| format!("{} must follow", amount(more, "more table"))));
     all
 }
 
