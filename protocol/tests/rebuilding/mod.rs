@@ -19,6 +19,9 @@ mod workload;
 use crate::support::proof::number;
 use publication_protocol::record::rebuild::Stage;
 use publication_protocol::sql::marks::Mark;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::risk::Risk;
+use publication_protocol::types::rule::Rule;
 use task::Task;
 
 // proves: Y-2, Y-3, Y-4, Y-6, Y-7, Y-8, Y-15
@@ -123,6 +126,17 @@ fn a_failed_union_leaves_each_copy_its_rows_and_settings() {
     for stage in [Stage::Copying, Stage::Paused] {
         assert!(unions::add_an_index(stage).contains("failed"), "{stage:?}");
     }
+}
+
+#[test]
+fn a_failed_rebuild_keeps_the_remedy_and_the_risks_of_its_finding() {
+    let mut why =
+        Rule::Y1.blocks(ErrorCode::CandidateInvalid, "a row does not fit").remedied("Widen the column.");
+    why.risks.insert(Risk::LostHistory);
+    let mut run = run::Run::new(Task::Rebuild, 1);
+    run.objects.fail_the_publication(why.clone());
+    assert!((0..run::STEPS).any(|_| run.step().unwrap()), "{:?}", run.objects);
+    assert_eq!(run.objects.failure, Some(why));
 }
 
 // proves: Y-7

@@ -13,6 +13,7 @@ use publication_protocol::driver::rebuild::{Memory, Readiness, Report, Request, 
 use publication_protocol::driver::{End, ObjectState, Report as Published, Tracker, publisher};
 use publication_protocol::record::rebuild::rebuild_key;
 use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
 use publication_protocol::types::risk::Risk;
 use publication_protocol::types::rule::Rule;
 use std::collections::BTreeSet;
@@ -43,6 +44,8 @@ pub struct Objects {
     has_published: bool,
     /// The report of the last pass.
     said: Option<Report>,
+    /// Why the rebuild has failed, as the status says it.
+    pub failure: Option<Finding>,
 }
 
 impl Objects {
@@ -59,6 +62,7 @@ impl Objects {
             readiness: None,
             has_published: false,
             said: None,
+            failure: None,
         }
     }
 
@@ -67,6 +71,10 @@ impl Objects {
         if self.wish != Wish::Cancel {
             (self.wish, self.generation) = (wish, self.generation + 1);
         }
+    }
+
+    pub fn fail_the_publication(&mut self, why: Finding) {
+        (self.readiness, self.has_published) = (Some(Readiness::Failed(why)), true);
     }
 
     pub fn asks_for_lost_history(&self) -> bool {
@@ -197,6 +205,7 @@ impl Operator {
                 objects.readiness.get_or_insert_with(|| Readiness::of(None, None));
             }
             objects.said = Some(report);
+            objects.failure = self.rebuild.memory.view.failure();
         }
         if now_ms < self.publisher_hangs_until_ms {
             return;

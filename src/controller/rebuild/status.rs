@@ -33,7 +33,7 @@ fn ending<'a>(view: &'a View, report: &Report) -> Option<&'a Ending> {
 /// What the rebuild waits for, or why it has failed.
 pub(super) fn finding(view: &View, report: &Report) -> Option<Finding> {
     match (ending(view, report), report) {
-        (Some(_), _) => view.record.as_ref()?.failure().map(|mut why| {
+        (Some(_), _) => view.failure().map(|mut why| {
             if !view.late_mutations.is_empty() {
                 let places = view.late_mutations[..view.late_mutations.len().min(SHARDS_NAMED)].join(", ");
                 why.message += &format!("; the new table lacks what system.mutations lists for it {places}");

@@ -227,6 +227,7 @@ async fn with_record<P: RebuildPorts>(port: &P, request: &Request, memory: &mut 
     }
     if let Err(Stop::Fail(why)) = &result {
         run.record.ending = Some(Ending::failed(why));
+        run.view.failed_with = Some(why.clone());
     }
     if run.record.stage.may_pause() || run.record.ending.is_some() {
         if run.record.stage == Stage::Paused {

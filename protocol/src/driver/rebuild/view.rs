@@ -4,7 +4,7 @@ use super::progress::Progress;
 use crate::observation::rebuild::Both;
 use crate::rebuild::chunks::chunk::scaled;
 use crate::rebuild::space::storage::Forecast;
-use crate::record::rebuild::Rebuild;
+use crate::record::rebuild::{Ending, Rebuild};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -57,9 +57,21 @@ pub struct View {
     pub overwritten_ms: Option<u64>,
     /// The inserts of each user that a pause has refused. It is `None` until the query logs have been read after a pause.
     pub refused_inserts: Option<BTreeMap<String, u64>>,
+    /// The finding with which this process has ended the rebuild. The record stores only its code, rule and message.
+    pub failed_with: Option<Finding>,
 }
 
 impl View {
+    /// Why a rebuild that has an ending has not succeeded. It has the remedy, the cause and the risks if this process has found it.
+    pub fn failure(&self) -> Option<Finding> {
+        let record = self.record.as_ref()?;
+        let why = record.failure()?;
+        Some(match &self.failed_with {
+            Some(found) if record.ending == Some(Ending::failed(found)) => why.retelling(found),
+            _ => why,
+        })
+    }
+
     pub(super) fn set_back(&mut self, cause: String) {
         self.setbacks += 1;
         self.setback = Some(cause.clone());
