@@ -50,6 +50,8 @@ pub(super) struct Client {
     pub password: String,
     /// These fields go with each statement in a form, because servers and proxies log URLs.
     pub form: Vec<(String, String)>,
+    /// The server is too old for these settings, so they are not sent.
+    pub unknown_settings: Vec<String>,
 }
 
 impl Client {
@@ -78,12 +80,14 @@ impl Client {
             .http1_max_headers(HEADERS_MAX)
             .http1_max_buf_size(HEAD_BYTES_MAX)
             .build(connector);
-        Ok(Self { http, url, label, user: login.user, password: login.password, form: Vec::new() })
+        let Login { user, password, .. } = login;
+        Ok(Self { http, url, label, user, password, form: Vec::new(), unknown_settings: Vec::new() })
     }
 
     async fn send(&self, sql: Body, settings: &[(&str, &str)]) -> Result<http::Response<Incoming>> {
         let mut url = self.url.clone();
-        url.query_pairs_mut().extend_pairs(settings);
+        let known = settings.iter().filter(|(name, _)| self.unknown_settings.iter().all(|it| it != name));
+        url.query_pairs_mut().extend_pairs(known);
         let basic =
             base64::engine::general_purpose::STANDARD.encode(format!("{}:{}", self.user, self.password));
         let request = http::Request::post(url.as_str())

@@ -4,7 +4,7 @@ use super::Error::{self, Refused, Unavailable};
 use super::Result;
 use super::Session;
 use super::policies::Policy;
-use super::settings::{self, FIRST};
+use super::settings;
 use super::topology::Replica;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
@@ -14,6 +14,8 @@ use std::rc::Rc;
 
 /// This number tells a server from all others, also from one whose disk was cloned.
 pub(crate) const SERVER: &str = "cityHash64(toString(serverUUID()), hostName(), tcpPort())";
+/// It is a quarter of the default of `max_query_size`.
+const USUAL_QUERY_BYTES: usize = 1 << 16;
 /// The policies that apply to the login, by its name or by one of its roles.
 const POLICIES: &str = "WITH arrayPushBack(enabledRoles(), currentUser()) AS names \
     SELECT short_name AS name, database, table, toBool(ifNull(select_filter, '1') IN ('1', 'true')) AS lets_all_pass, \
@@ -60,12 +62,13 @@ impl Cluster {
         own: u64,
         max_threads: Option<u32>,
     ) -> Result<Self> {
+        let first = session.first_settings();
         let mut cluster = Self {
             session,
             name: replicas.first().map(|it| it.cluster.clone()),
             servers: Vec::new(),
             silent: Vec::from_iter(replicas.iter().copied().cloned()),
-            settings: FIRST.to_owned(),
+            settings: first.clone(),
             policies: None,
         };
         let facts = format!(
@@ -109,6 +112,7 @@ impl Cluster {
         }
         cluster.servers.sort_by_key(|server| replicas.iter().position(|it| it.address == server.address));
         cluster.settings = settings::clause(
+            &first,
             |name| facts.values().flatten().all(|it| it.settings.contains(name)),
             max_threads,
         );
@@ -146,7 +150,11 @@ impl Cluster {
             );
         }
         let mut answers = BTreeMap::new();
-        for Answer { id, rows } in self.session.rows(&sql, &[]).await? {
+        // It may list thousands of tables.
+        let size = (4 * sql.len()).to_string();
+        let size =
+            Vec::from_iter((sql.len() > USUAL_QUERY_BYTES).then_some(("max_query_size", size.as_str())));
+        for Answer { id, rows } in self.session.rows(&sql, &size).await? {
             let rows: serde_json::Result<Vec<T>> = rows.iter().map(|row| serde_json::from_str(row)).collect();
             answers.insert(
                 id,

@@ -2,7 +2,7 @@
 //! load balancer each may reach another server.
 
 use super::client::{Body, Client, Login, text};
-use super::settings::{AS_JSON, PLAIN_AGGREGATES, all_or_nothing};
+use super::settings::{AS_JSON, FIRST, PLAIN_AGGREGATES, all_or_nothing};
 use super::{Answer, Error, Exception, Result};
 use crate::clickhouse::transport::settings::{CANARY, PLAIN_ANSWERS};
 use parking_lot::Mutex;
@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 
 /// Of every statement but a load.
 const TIMEOUT: Duration = Duration::from_secs(90);
-const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// The definitions of a whole database on all replicas are one answer.
+const ANSWER_BYTES_MAX: usize = 1024 * 1024 * 1024;
 /// A load that loses its connection sooner was not cut for being idle.
 const IDLE_MIN: Duration = Duration::from_secs(2);
 const HEARTBEAT_MIN: Duration = Duration::from_secs(1);
@@ -75,6 +76,18 @@ impl Session {
         let mut session = Self { pins: OnceLock::new(), ..self.clone() };
         (session.client.user, session.client.password) = (user.to_owned(), password.to_owned());
         session
+    }
+
+    /// Leaves these settings out from now on.
+    pub(super) fn without_settings(mut self, unknown: Vec<String>) -> Self {
+        self.client.unknown_settings = unknown;
+        self
+    }
+
+    /// Gives [`FIRST`] as the server knows it.
+    pub(super) fn first_settings(&self) -> String {
+        let is_known = |pin: &&str| self.client.unknown_settings.iter().all(|name| !pin.starts_with(name));
+        Vec::from_iter(FIRST.split(", ").filter(is_known)).join(", ")
     }
 
     /// Whether a load lost its connection after a silence. Later loads keep theirs busy.
@@ -261,7 +274,7 @@ impl Session {
         let keep = |bytes: &[u8]| {
             body.extend_from_slice(bytes);
             if body.len() > ANSWER_BYTES_MAX {
-                Err(std::io::Error::other("length limit exceeded"))
+                Err(std::io::Error::other("it is larger than 1 GiB"))
             } else {
                 Ok(())
             }

@@ -26,7 +26,11 @@ pub(super) const AS_JSON: &[(&str, &str)] = &[
 pub(crate) const PLAIN_AGGREGATES: &[(&str, &str)] =
     &[("aggregate_functions_null_for_empty", "0"), ("empty_result_for_aggregation_by_empty_set", "0")];
 
-/// Every supported server knows these. They are enough to read system tables.
+/// A source of `import` or `diff` may be too old for these settings of [`WHOLE`], [`THROWING`] and [`FIRST`].
+pub(super) const RECENT: &str =
+    "'use_query_cache', 'http_write_exception_in_output_format', 'timeout_overflow_mode_leaf'";
+
+/// These are enough to read system tables.
 pub(crate) const FIRST: &str = "limit = 0, offset = 0, additional_table_filters = {}, additional_result_filter = '', \
     aggregate_functions_null_for_empty = 0, empty_result_for_aggregation_by_empty_set = 0, prefer_column_name_to_alias = 0, \
     connections_with_failover_max_tries = 1, use_query_cache = 0, output_format_json_quote_64bit_integers = 0";
@@ -128,8 +132,8 @@ pub(super) fn names() -> String {
 }
 
 /// A server refuses a setting that it does not know.
-pub(super) fn clause(is_known: impl Fn(&str) -> bool, max_threads: Option<u32>) -> String {
+pub(super) fn clause(first: &str, is_known: impl Fn(&str) -> bool, max_threads: Option<u32>) -> String {
     let known = all().filter(|(name, _)| is_known(name)).map(|(name, value)| format!(", {name} = {value}"));
     let threads = max_threads.map(|count| format!(", max_threads = {count}, max_final_threads = {count}"));
-    format!("{FIRST}{}", String::from_iter(known.chain(threads)))
+    format!("{first}{}", String::from_iter(known.chain(threads)))
 }

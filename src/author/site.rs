@@ -5,7 +5,7 @@ use super::Result;
 use super::Session;
 use super::cluster::{Cluster, SERVER};
 use super::policies::hides_tables;
-use super::settings::FIRST;
+use super::settings::RECENT;
 use super::topology::{Replica, choose};
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
@@ -13,6 +13,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
+
+/// An older server lacks functions and columns that every read needs.
+const OLDEST: [u32; 2] = [23, 6];
 
 /// Which servers a site reads, as the user has asked.
 #[derive(Debug, Clone, Default)]
@@ -30,6 +33,7 @@ pub(crate) struct Reach {
 #[derive(Clone, Deserialize)]
 struct Login {
     server: u64,
+    version: String,
     now_seconds: u64,
     roles: Vec<String>,
 }
@@ -47,8 +51,11 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) async fn connect(session: Session, reach: Reach) -> Result<Self> {
+        let unknown = unknown_settings(&session).await?;
+        let session = session.without_settings(unknown);
+        let first = session.first_settings();
         let login = format!(
-            "SELECT {SERVER} AS server, toUInt32(now()) AS now_seconds, enabledRoles() AS roles SETTINGS {FIRST}"
+            "SELECT {SERVER} AS server, version() AS version, toUInt32(now()) AS now_seconds, enabledRoles() AS roles SETTINGS {first}"
         );
         let login = match session.rows::<Login>(&login, &[]).await {
             Ok(mut rows) => {
@@ -69,7 +76,7 @@ impl Site {
             let sql = format!(
                 "SELECT cluster, shard_num AS shard, replica_num AS replica, concat(host_name, ':', toString(port)) AS address, \
                  toBool(is_local) AS is_local, toBool(database_shard_name != '') AS of_database FROM system.clusters \
-                 ORDER BY cluster, shard, replica SETTINGS {FIRST}"
+                 ORDER BY cluster, shard, replica SETTINGS {first}"
             );
             let unlisted = |error: Error| {
                 error.within("cannot tell whether there are other shards, which --local would ignore")
@@ -99,6 +106,11 @@ impl Site {
             tag: self.tag.clone(),
             begun: self.begun,
         }
+    }
+
+    /// It is that of the server of the URL.
+    pub(crate) fn version(&self) -> Vec<u32> {
+        numbers(&self.login.version)
     }
 
     /// It is the server's time at the start.
@@ -169,11 +181,33 @@ impl Site {
             all: u64,
         }
         let sql = format!(
-            "SELECT sum(read_rows) AS read, sum(total_rows_approx) AS all FROM system.processes WHERE startsWith(query_id, {}) SETTINGS {FIRST}",
-            literal(&self.tag)
+            "SELECT sum(read_rows) AS read, sum(total_rows_approx) AS all FROM system.processes WHERE startsWith(query_id, {}) SETTINGS {}",
+            literal(&self.tag),
+            self.session.first_settings()
         );
         self.session.rows::<Progress>(&sql, &[]).await.ok()?.pop().map(|it| (it.read, it.all))
     }
+}
+
+/// Gives the settings that the server is too old for. Fails if it is too old altogether.
+async fn unknown_settings(session: &Session) -> Result<Vec<String>> {
+    let select = format!(
+        "SELECT arrayStringConcat(arrayPushFront(arrayFilter(it -> NOT has(known, it), [{RECENT}]), version()), ' ') \
+         FROM (SELECT groupArray(name) AS known FROM system.settings)"
+    );
+    let answer = lines(session, &select).await?;
+    let mut words = answer.iter().take(1).flat_map(|line| line.split(' '));
+    match words.next() {
+        Some(version) if numbers(version)[..] < OLDEST[..] => Err(Refused(format!(
+            "{} is ClickHouse {version}, which lacks functions that a comparison needs. Upgrade it to 23.8 or later",
+            session.label()
+        ))),
+        _ => Ok(words.map(str::to_owned).collect()),
+    }
+}
+
+fn numbers(version: &str) -> Vec<u32> {
+    version.split('.').map_while(|it| it.parse().ok()).collect()
 }
 
 /// Runs a statement without any setting, so that the strictest login may.

@@ -1,7 +1,7 @@
 //! Lists the tables of a database that store rows, and the old tables that a target has retained.
 
 use super::Result;
-use super::rules::table::{Storage, inner_names};
+use super::rules::table::{Listed, Storage, inner_names};
 use crate::author::Error::Refused;
 use crate::author::Site;
 use publication_protocol::sql::parse::TableName;
@@ -12,9 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Deserialize)]
 struct Entry {
-    name: String,
-    uuid: String,
-    engine: String,
+    #[serde(flatten)]
+    listed: Listed,
     /// It is the operator's control table, or a table of requests.
     is_ours: bool,
 }
@@ -28,6 +27,8 @@ pub(super) struct Contents {
     pub others: BTreeMap<String, String>,
     /// These are candidates and old tables.
     pub beside_targets: BTreeSet<String>,
+    /// A refreshable view replaces the rows of each of these, which are not among `stores`.
+    pub refreshed: BTreeSet<String>,
 }
 
 /// Names the tables that are taken for ours, since a user's table could be among them.
@@ -35,6 +36,14 @@ pub(crate) fn left_out<'a>(beside_targets: impl IntoIterator<Item = &'a String>)
     let names = Vec::from_iter(beside_targets.into_iter().map(String::as_str)).join(", ");
     (!names.is_empty())
         .then(|| format!("these are left out, because they are named like candidates or old tables: {names}"))
+}
+
+/// Names the tables whose rows depend on the time of their last refresh.
+pub(super) fn refreshed(tables: &BTreeSet<String>) -> Option<String> {
+    let names = Vec::from_iter(tables.iter().map(String::as_str)).join(", ");
+    (!names.is_empty()).then(|| {
+        format!("these are left out, because a refreshable view replaces their rows: {names}. Name one to compare it")
+    })
 }
 
 pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
@@ -54,12 +63,12 @@ pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
     }
     let mut contents = Contents::default();
     for entries in entries(site, database, "1").await?.values() {
-        let names = BTreeSet::from_iter(entries.iter().map(|it| it.name.as_str()));
+        let names = BTreeSet::from_iter(entries.iter().map(|it| it.listed.name.as_str()));
+        contents.refreshed.extend(entries.iter().filter_map(|it| it.listed.replaced_table(database)));
         // A refresh fills a temporary inner table.
         let is_hidden = |name: &str| name.starts_with(".inner") || name.starts_with(".tmp");
-        for Entry { name, uuid, engine, .. } in
-            entries.iter().filter(|it| !it.is_ours && !is_hidden(&it.name))
-        {
+        let shown = entries.iter().filter(|it| !it.is_ours && !is_hidden(&it.listed.name));
+        for Listed { name, uuid, engine, .. } in shown.map(|it| &it.listed) {
             let has_inner_table = inner_names(name, uuid).iter().any(|it| names.contains(it.as_str()));
             if is_beside_target(name, |target| names.contains(target)) {
                 contents.beside_targets.insert(name.clone());
@@ -70,6 +79,7 @@ pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
             }
         }
     }
+    contents.stores = &contents.stores - &contents.refreshed;
     Ok(contents)
 }
 
@@ -77,7 +87,7 @@ pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
 pub(super) async fn retained(site: &Site, target: &TableName) -> Result<TableName> {
     let (database, prefix) = (&target.database, format!("{}{RETIRED_INFIX}", target.table));
     let all = entries(site, database, &format!("startsWith(name, {})", literal(&prefix))).await?;
-    let mut names = BTreeSet::from_iter(all.into_values().flatten().map(|it| it.name));
+    let mut names = BTreeSet::from_iter(all.into_values().flatten().map(|it| it.listed.name));
     if names.len() > 1 {
         let listed = Vec::from_iter(names.iter().map(|it| format!("{database}.{it}"))).join(", ");
         return Err(Refused(format!(
@@ -90,8 +100,9 @@ pub(super) async fn retained(site: &Site, target: &TableName) -> Result<TableNam
 
 async fn entries(site: &Site, database: &str, condition: &str) -> Result<BTreeMap<u64, Vec<Entry>>> {
     let select = format!(
-        "SELECT name, uuid, engine, toBool(match(engine_full, '^KeeperMap\\\\(\\'/publication(_requests|_selftest)?/')) AS is_ours \
+        "SELECT {}, toBool(match(engine_full, '^KeeperMap\\\\(\\'/publication(_requests|_selftest)?/')) AS is_ours \
          FROM system.tables WHERE database = {} AND {condition}",
+        Listed::FIELDS,
         literal(database)
     );
     site.cluster(database, None).await?.ask(&select).await

@@ -27,6 +27,7 @@ pub(crate) use rules::table::{Expiry, Listed, Storage, deleting, inner_names};
 pub(crate) use rules::text::{elements, has_outer, split};
 
 use crate::author::Error::{self, Refused};
+use database::Contents;
 use locate::Located;
 use publication_protocol::sql::parse::TableName;
 use side::Side;
@@ -84,7 +85,8 @@ impl<'a> Run<'a> {
             Subject::ReplicasOfDatabase(database) => {
                 let contents = database::contents(self.sites.right, database).await?;
                 self.report.warnings.extend(left_out(&contents.beside_targets));
-                for table in contents.stores {
+                self.report.warnings.extend(database::refreshed(&contents.refreshed));
+                for table in self.unskipped(&contents.stores, &[&contents])? {
                     self.replicas(&TableName { database: database.clone(), table }).await;
                 }
                 self.report.not_compared = contents.others;
@@ -106,8 +108,10 @@ impl<'a> Run<'a> {
         self.report
             .warnings
             .extend(left_out(&(&contents.left.beside_targets | &contents.right.beside_targets)));
-        let stores = &contents.left.stores | &contents.right.stores;
-        for table in &stores {
+        let refreshed = &contents.left.refreshed | &contents.right.refreshed;
+        self.report.warnings.extend(database::refreshed(&refreshed));
+        let stores = &(&contents.left.stores | &contents.right.stores) - &refreshed;
+        for table in &self.unskipped(&stores, &contents.both())? {
             let names =
                 databases.map(|database| TableName { database: database.clone(), table: table.clone() });
             let has = contents.each().map(|it| it.stores.contains(table) || it.others.contains_key(table));
@@ -127,6 +131,18 @@ impl<'a> Run<'a> {
             .filter(|(name, _)| !stores.contains(name))
             .collect();
         Ok(())
+    }
+
+    /// Fails if `--skip` names what no side has, because the table that was meant would then be compared.
+    fn unskipped(&self, stores: &BTreeSet<String>, sides: &[&Contents]) -> Result<BTreeSet<String>> {
+        let has = |side: &&Contents, name: &String| {
+            side.stores.contains(name) || side.others.contains_key(name) || side.refreshed.contains(name)
+        };
+        let skipped = &self.options.skipped_tables;
+        match skipped.iter().find(|name| !sides.iter().any(|side| has(side, name))) {
+            Some(name) => Err(Refused(format!("--skip: there is no table {name}"))),
+            None => Ok(stores - skipped),
+        }
     }
 
     async fn retained(&mut self, target: &TableName) -> Result<()> {

@@ -10,6 +10,7 @@ use super::rules::pair::Pair;
 use super::rules::pairing::Balances;
 use super::rules::plan::{Options, Plan, Way};
 use super::rules::sql::{Queries, Select};
+use super::rules::table::Storage;
 use super::side::Side;
 use super::{Result, Subject, found};
 use crate::author::Error::Refused;
@@ -43,6 +44,7 @@ impl<'a> Partitions<'a> {
         Ok(Self { sides: sides.map(|it| it.0) })
     }
 
+    /// A table without parts is compared whole, whatever the id.
     pub(crate) async fn compare(&self, id: &str) -> Result<Comparison> {
         let plan = self.plan(id)?;
         let unsure = Vec::from_iter(plan.columns.iter().filter(|it| it.way == Way::Unsure));
@@ -75,7 +77,7 @@ impl<'a> Partitions<'a> {
         let unsure =
             Vec::from_iter(plan.columns.iter().filter(|it| it.way == Way::Unsure).map(|it| it.name.clone()));
         let ignored_columns = [unsure.clone(), plan.only_on.right.clone()].concat();
-        let options = Options { ignored_columns, shown_rows, allows_rounding: true, ..options(id) };
+        let options = Options { ignored_columns, shown_rows, allows_rounding: true, ..self.options(id) };
         let subject = Subject::Tables(self.sides.each().map(|it| it.table.name.clone()));
         let mut report = super::run(self.sides.each().map(|it| it.site), &subject, &options, &|_| {}).await;
         let mut report = report.tables.pop().ok_or_else(|| Refused(report.could_not_tell.join(". ")))?;
@@ -107,7 +109,7 @@ impl<'a> Partitions<'a> {
 
     fn plan(&self, id: &str) -> Result<Plan<'_>> {
         let tables = self.sides.each().map(|it| &it.table);
-        let plan = Plan::of(tables, &options(id), now_seconds(&self.sides.right)).map_err(Refused)?;
+        let plan = Plan::of(tables, &self.options(id), now_seconds(&self.sides.right)).map_err(Refused)?;
         match plan.only_on.left.first() {
             Some(name) => Err(Refused(format!(
                 "{} has a new column {name}. Run the command again",
@@ -115,6 +117,11 @@ impl<'a> Partitions<'a> {
             ))),
             None => Ok(plan),
         }
+    }
+
+    fn options(&self, id: &str) -> Options {
+        let has_parts = self.sides.left.table.storage == Storage::MergeTree;
+        Options { partition_id: has_parts.then(|| id.to_owned()), ..Options::default() }
     }
 
     fn queries<'p>(&self, plan: &'p Plan<'p>) -> Pair<(&Side<'a>, Queries<'p>)> {
@@ -151,10 +158,6 @@ async fn row(side: &Side<'_>, select: Select, width: usize) -> Result<Vec<u64>> 
     } else {
         Err(Refused(format!("a read of {} gave no total", side.table.shown())))
     }
-}
-
-fn options(id: &str) -> Options {
-    Options { partition_id: Some(id.to_owned()), ..Options::default() }
 }
 
 fn now_seconds(side: &Side<'_>) -> u64 {

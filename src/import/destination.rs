@@ -1,11 +1,11 @@
 //! The new database. It creates the schema and the working tables, gives these their names, and looks into the tables that they replace.
 
-use super::endpoint::{Endpoint, Named, Objects};
+use super::endpoint::{Endpoint, Objects};
 use super::lock::{ImportLock, kill};
 use super::report::{Report, State, TableReport};
 use super::rules::names;
-use super::rules::schema::Creation;
-use super::{Result, each, quiet};
+use super::rules::plan::{Creation, Sql};
+use super::{Result, each_statement, quiet};
 use crate::author::Error::Refused;
 use crate::author::{Reach, Session};
 use crate::loader::{Candidate, PLAIN_COLUMNS, Route, Target, setting_to_allow};
@@ -45,6 +45,10 @@ impl Destination {
         Ok(Self { endpoint, servers, lock: ImportLock::new(database) })
     }
 
+    pub(crate) fn cluster(&self) -> &str {
+        &self.servers.cluster
+    }
+
     /// Shows other runs that this one is alive, until it is dropped.
     pub(crate) async fn hold(&self) -> Infallible {
         self.lock.hold(&self.endpoint).await
@@ -63,6 +67,11 @@ impl Destination {
     /// Makes working tables of an import's candidates again, apart from those that a publication may still take.
     pub(crate) async fn take_back_candidates(&self, submitted: &BTreeSet<String>) -> Result<()> {
         let objects = self.endpoint.objects().await?;
+        let batches = objects
+            .everywhere()
+            .map(|it| &it.name)
+            .filter(|it| names::is_batch(it) && !submitted.contains(*it));
+        each_statement(BTreeSet::from_iter(batches), async |batch| self.drop_table(batch).await).await?;
         // A replica that has swapped has its old table under that name.
         let is_swapped = |name: &str| {
             objects.everywhere().any(|it| it.name == name && names::of_candidate(name, &it.uuid).is_none())
@@ -71,7 +80,7 @@ impl Destination {
         let free = BTreeSet::from_iter(
             free.filter_map(|it| Some((&it.name, names::of_candidate(&it.name, &it.uuid)?))),
         );
-        let taken_back = each(free, async |(candidate, table)| {
+        let taken_back = each_statement(free, async |(candidate, table)| {
             objects.check_is_even(&self.endpoint.database, candidate)?;
             match objects.get(&names::working(table)) {
                 Some(_) => self.drop_table(candidate).await,
@@ -87,7 +96,7 @@ impl Destination {
         let mut tables =
             BTreeSet::from_iter(objects.everywhere().filter_map(|it| names::of_working(&it.name)));
         tables.retain(|it| only.is_none_or(|only| only == *it));
-        each(&tables, async |table| self.drop_table(&names::working(table)).await).await?;
+        each_statement(&tables, async |table| self.drop_table(&names::working(table)).await).await?;
         report.tables = tables
             .into_iter()
             .map(|it| TableReport { state: State::Dropped, ..TableReport::of(it) })
@@ -95,23 +104,26 @@ impl Destination {
         Ok(())
     }
 
-    /// Gives an error for each old table that has rows on some server, although it was replaced for being empty.
+    /// Gives each old table that has rows on some server with an error, although it was replaced for being empty.
     /// The map leads from the name of an old table to that of its target.
-    pub(crate) async fn late_rows(&self, old_tables: &BTreeMap<String, String>) -> Result<Vec<String>> {
+    pub(crate) async fn late_rows(
+        &self,
+        old_tables: &BTreeMap<String, String>,
+    ) -> Result<BTreeMap<String, String>> {
         let select = format!(
             "SELECT DISTINCT table AS name FROM (SELECT table FROM system.parts WHERE active AND rows > 0 AND {})",
             self.endpoint.among(old_tables.keys())
         );
-        let found = self.endpoint.all.ask::<Named>(&select).await?;
-        let with_rows = BTreeSet::from_iter(found.values().flatten().map(|it| &it.name));
-        let errors = old_tables.iter().filter(|(old, _)| with_rows.contains(old)).map(|(old, table)| {
-            let (old, kept) = (self.servers.sibling(old), self.servers.sibling(&format!("{table}_late")));
+        let with_rows = self.endpoint.names_anywhere(&select).await?;
+        let errors = old_tables.iter().filter(|(old, _)| with_rows.contains(*old)).map(|(name, table)| {
+            let (old, kept) = (self.servers.sibling(name), self.servers.sibling(&format!("{table}_late")));
             let on_cluster = self.servers.on_cluster();
-            format!(
+            let error = format!(
                 "{table} got rows on the new cluster just before it was published. They are only in its old table. \
                  Stop what writes there, keep the rows or drop them with one of these statements, and run the command again:\n  \
                  RENAME TABLE {old} TO {kept}{on_cluster}\n  DROP TABLE {old}{on_cluster}"
-            )
+            );
+            (name.clone(), error)
         });
         Ok(errors.collect())
     }
@@ -119,23 +131,29 @@ impl Destination {
     /// Drops the old tables that are still empty, and that no write can still reach. Gives an error for each of the others.
     pub(crate) async fn drop_old_tables(&self, old_tables: &BTreeMap<String, String>) -> Result<Vec<String>> {
         let objects = self.endpoint.objects().await?;
-        let present = old_tables.iter().filter(|(old, _)| objects.everywhere().any(|it| it.name == **old));
-        // An INSERT that began before the swap can still commit, so each table is looked at right before its DROP.
-        let dropped = each(present, async |(old, table)| -> Result<_> {
-            let inlets = objects.inlets(&self.endpoint.database, &BTreeSet::from([table.clone()]));
-            if let Some(write) = quiet::writes(&self.endpoint, &inlets).await?.pop_first() {
-                return Ok(vec![format!(
-                    "{table} was published, but on the new cluster {write}. That write may fail, or go to the old table {old}, which is kept. \
-                     Stop what writes there, and run the command again"
-                )]);
+        let names = BTreeSet::from_iter(objects.everywhere().map(|it| &it.name));
+        let mut present = old_tables.clone();
+        present.retain(|old, _| names.contains(old));
+        let inlets = |tables: BTreeSet<String>| objects.inlets(&self.endpoint.database, &tables);
+        // Only an INSERT that began before the swap can still reach an old table. If none runs now, the next look is final.
+        let writes = quiet::writes(&self.endpoint, &inlets(present.values().cloned().collect())).await?;
+        let mut errors = self.late_rows(&present).await?;
+        for (old, table) in present.iter().filter(|_| !writes.is_empty()) {
+            let own = inlets(BTreeSet::from([table.clone()]));
+            if let Some(write) = writes.iter().find(|write| own.iter().any(|it| it.name == write.inlet)) {
+                let error = format!(
+                    "{table} was published, but on the new cluster {}. That write may fail, or go to the old table {old}, which is kept. \
+                     Stop what writes there, and run the command again",
+                    write.what
+                );
+                errors.insert(old.clone(), error);
             }
-            let errors = self.late_rows(&BTreeMap::from([(old.clone(), table.clone())])).await?;
-            if errors.is_empty() {
-                self.drop_table(old).await?;
-            }
-            Ok(errors)
-        });
-        Ok(dropped.await?.concat())
+        }
+        each_statement(present.keys().filter(|old| !errors.contains_key(*old)), async |old| {
+            self.drop_table(old).await
+        })
+        .await?;
+        Ok(errors.into_values().collect())
     }
 
     pub(super) async fn target(&self, table: &str) -> Result<Target> {
@@ -144,27 +162,38 @@ impl Destination {
     }
 
     pub(super) async fn create(&self, creation: &Creation) -> Result<()> {
-        let (created, statement) = match creation {
-            Creation::Table { name, definition } => {
-                let table = Candidate::new(self.endpoint.session(), &self.servers, &Route::Local, name);
-                let statement = format!(
-                    "CREATE TABLE {}{} {definition}",
-                    self.servers.sibling(name),
-                    self.servers.on_cluster()
-                );
-                (table.create_as(definition, true).await, statement)
+        let Creation { name, sql, is_again } = creation;
+        let (shown, on_cluster) = (self.servers.sibling(name), self.servers.on_cluster());
+        if *is_again {
+            let drop = match sql {
+                Sql::Table { .. } => {
+                    self.drop_table(&names::working(name)).await?;
+                    format!("DROP TABLE IF EMPTY {shown}{on_cluster}")
+                }
+                _ => format!("DROP VIEW IF EXISTS {shown}{on_cluster}"),
+            };
+            // What depends on it finds its successor by the name.
+            let settings = [("check_table_dependencies", "0"), ("max_table_size_to_drop", "0")];
+            let dropped = self.endpoint.session().execute(&drop, &settings).await;
+            dropped.map_err(|error| error.within(&format!("cannot drop {name} to create it again")))?;
+        }
+        let (created, statement) = match sql {
+            Sql::Table { definition, uuid } => {
+                let table = Candidate::new(self.endpoint.session(), &self.servers, &Route::Local, name)
+                    .imported_as(uuid);
+                (
+                    table.create_as(definition, true).await,
+                    &format!("CREATE TABLE {shown}{on_cluster} {definition}"),
+                )
             }
-            Creation::Other { name, statement } => (
-                self.execute_allowing(statement)
-                    .await
-                    .map_err(|error| error.within(&format!("cannot create {name}"))),
-                statement.clone(),
-            ),
+            Sql::Statement(statement) | Sql::Refresh { statement, .. } => {
+                let created = self.execute_allowing(statement).await;
+                (created.map_err(|error| error.within(&format!("cannot create {name}"))), statement)
+            }
         };
         created.map_err(|error| match error {
             Refused(why) => Refused(format!(
-                "{why}\nRemove that cause or create it yourself, and run the command again. Or pass --skip {}. The statement was:\n{statement}",
-                creation.name()
+                "{why}\nRemove that cause or create it yourself, and run the command again. Or pass --skip {name}. The statement was:\n{statement}"
             )),
             passing => passing,
         })
@@ -174,9 +203,9 @@ impl Destination {
     async fn execute_allowing(&self, statement: &str) -> Result<()> {
         let mut allowed = Vec::<String>::new();
         loop {
-            let settings = Vec::from_iter(
-                PLAIN_COLUMNS.iter().copied().chain(allowed.iter().map(|it| (it.as_str(), "1"))),
-            );
+            // A DateTime without a time zone takes that of the session which creates it.
+            let mut settings = [PLAIN_COLUMNS, &[("session_timezone", "")]].concat();
+            settings.extend(allowed.iter().map(|it| (it.as_str(), "1")));
             let Err(error) = self.endpoint.session().execute(statement, &settings).await else {
                 return Ok(());
             };

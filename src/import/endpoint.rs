@@ -1,29 +1,27 @@
 //! One end of an import: a database, the one server that its URL leads to, and that server's replicas.
 
 use super::Result;
-use super::rules::fit::Column;
+use super::rules::fit::{Column, Columns};
 use super::rules::marks::{Marks, Part};
 use super::rules::object::Object;
 use super::rules::writers::inlets;
 use crate::author::Error::{Refused, Unavailable};
 use crate::author::{Cluster, Reach, SERVER, Server, Session, Site};
 use crate::diff::Listed;
-use crate::loader::Backlog;
-use crate::wait::Wait;
+use publication_protocol::rebuild::candidate::redesign::deduplication::{ServerWindows, WINDOWS};
 use publication_protocol::sql::parse::TableName;
-use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::identity::is_beside_target;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use std::time::Duration;
 
 /// A load balancer before two servers is then missed about once in 2,000 runs, and the first read that it sends elsewhere fails.
 const TRIES: usize = 12;
-/// A replica is read-only for a moment after a start, and after a CREATE.
-const READ_ONLY_WAIT: Duration = Duration::from_secs(20);
 pub(super) const POLL_MS: u64 = 200;
+/// From this version on, a login can ask whether it has a grant.
+const CHECKS_GRANTS: [u32; 2] = [24, 12];
 /// From this version on, only a login with SHOW USERS sees the asynchronous inserts of other users.
 const HIDES_INSERTS: [u32; 3] = [25, 8, 20];
 
@@ -59,9 +57,7 @@ impl Endpoint {
             let site = whole.alone();
             let (own, all) = (site.cluster(database, None).await?, whole.cluster(database, None).await?);
             all.check_is_whole()?;
-            let version = plain.rows::<Named>("SELECT version() AS name", &[]).await?;
-            let version =
-                version.iter().flat_map(|it| it.name.split('.')).filter_map(|it| it.parse().ok()).collect();
+            let version = site.version();
             let endpoint = Self { database: database.to_owned(), site, own, all, version };
             endpoint.check_sees_inserts().await?;
             Ok(endpoint)
@@ -70,15 +66,20 @@ impl Endpoint {
     }
 
     async fn check_sees_inserts(&self) -> Result<()> {
-        if self.version[..] < HIDES_INSERTS[..] {
-            return Ok(());
-        }
-        let answer =
-            self.session().rows::<BTreeMap<String, u8>>("CHECK GRANT SHOW USERS ON *.*", &[]).await?;
-        if answer.iter().flat_map(BTreeMap::values).any(|it| *it == 1) {
+        if self.version[..] < HIDES_INSERTS[..] || !self.lacks_grant("SHOW USERS ON *.*").await? {
             return Ok(());
         }
         Err(Refused("your login there does not see the asynchronous inserts of other users. Grant it SHOW USERS ON *.*".to_owned()))
+    }
+
+    /// It is false on a server that cannot tell.
+    pub(super) async fn lacks_grant(&self, grant: &str) -> Result<bool> {
+        if self.version[..] < CHECKS_GRANTS[..] {
+            return Ok(false);
+        }
+        let answer =
+            self.session().rows::<BTreeMap<String, u8>>(&format!("CHECK GRANT {grant}"), &[]).await?;
+        Ok(answer.iter().flat_map(BTreeMap::values).all(|it| *it != 1))
     }
 
     pub(super) fn session(&self) -> &Session {
@@ -96,6 +97,16 @@ impl Endpoint {
 
     pub(super) fn name(&self, table: &str) -> TableName {
         TableName { database: self.database.clone(), table: table.to_owned() }
+    }
+
+    /// Gives a table of the database for SQL.
+    pub(super) fn qualified(&self, table: &str) -> String {
+        format!("{}.{}", identifier(&self.database), identifier(table))
+    }
+
+    /// Gives the names that a small query has on any server.
+    pub(super) async fn names_anywhere(&self, select: &str) -> Result<BTreeSet<String>> {
+        Ok(self.all.ask::<Named>(select).await?.into_values().flatten().map(|it| it.name).collect())
     }
 
     /// Runs a small query on the server of the URL.
@@ -146,16 +157,50 @@ impl Endpoint {
         Ok(Objects { own: others.remove(&self.server().id).unwrap_or_default(), others })
     }
 
-    pub(super) async fn columns(&self) -> Result<Vec<Column>> {
+    pub(super) async fn columns(&self) -> Result<Columns> {
         let (select, database) = (Column::SELECT, literal(&self.database));
-        self.ask(&format!("{select} WHERE database = {database} ORDER BY table, position")).await
+        let mut columns = Columns::default();
+        for column in self
+            .ask::<Column>(&format!("{select} WHERE database = {database} ORDER BY table, position"))
+            .await?
+        {
+            columns.0.entry(column.table.clone()).or_default().push(column);
+        }
+        Ok(columns)
     }
 
-    /// Gives the marks of these tables, or of only one partition. Those of `open` tables may still get late blocks.
+    /// Gives the server's defaults for the deduplication of inserts.
+    pub(super) async fn windows(&self) -> Result<ServerWindows> {
+        #[derive(Deserialize)]
+        struct Setting {
+            name: String,
+            value: String,
+        }
+        let names = WINDOWS.map(literal).join(", ");
+        let select = format!("SELECT name, value FROM system.merge_tree_settings WHERE name IN ({names})");
+        Ok(self.ask::<Setting>(&select).await?.into_iter().map(|it| (it.name, it.value)).collect())
+    }
+
+    /// Gives the marks of a table without parts. That reads these columns, which are SQL, of all its rows.
+    pub(super) async fn marks_by_rows(&self, table: &str, columns: &str) -> Result<Marks> {
+        #[derive(Deserialize)]
+        struct Sum {
+            #[serde(rename = "__our_sums")]
+            sums: [u64; 2],
+        }
+        let select = format!(
+            "SELECT [count(), sum(cityHash64(toString(tuple({columns}))))] AS __our_sums FROM {}",
+            self.qualified(table)
+        );
+        let [rows, checksum] =
+            self.read::<Sum>(&select, &self.own.settings).await?.pop().map_or([0; 2], |it| it.sums);
+        Ok(Marks::whole(rows, checksum))
+    }
+
+    /// Gives the marks of these tables. Those of `open` tables may still get late blocks.
     pub(super) async fn marks(
         &self,
-        tables: &[&String],
-        partition: Option<&str>,
+        tables: impl IntoIterator<Item = &String>,
         is_open: impl Fn(&str) -> bool,
     ) -> Result<BTreeMap<String, Marks>> {
         #[derive(Deserialize)]
@@ -164,13 +209,10 @@ impl Endpoint {
             partition_id: String,
             parts: Vec<Part>,
         }
-        // The id of a partition of patches ends with that of the partition which they change.
-        let only =
-            partition.map(|id| format!(" AND endsWith(partition_id, {})", literal(id))).unwrap_or_default();
         let select = format!(
-            "SELECT table, partition_id, groupArray(tuple({})) AS parts FROM system.parts WHERE active AND {}{only} GROUP BY table, partition_id",
+            "SELECT table, partition_id, groupArray(tuple({})) AS parts FROM system.parts WHERE active AND {} GROUP BY table, partition_id",
             Part::FIELDS,
-            self.among(tables.iter().copied())
+            self.among(tables)
         );
         let mut all = BTreeMap::<String, Marks>::new();
         for Row { table, partition_id, parts } in self.ask(&select).await? {
@@ -180,40 +222,8 @@ impl Endpoint {
         Ok(all)
     }
 
-    /// Waits until these servers have fetched all that the tables have now. Gives one that has not when the time is up.
-    pub(super) async fn fetched(
-        &self,
-        servers: &Cluster,
-        tables: impl IntoIterator<Item = &String>,
-        limit: Duration,
-    ) -> Result<Option<Backlog>> {
-        let select = Backlog::select_where(&self.among(tables));
-        let read = async || {
-            let all = servers.ask::<Backlog>(&select).await?.into_values().flatten();
-            Ok(BTreeMap::from_iter(all.map(|it| ((it.server.clone(), it.table.clone()), it))))
-        };
-        let (mut wait, first): (_, Result<_>) = (Wait::every_ms(POLL_MS), read().await);
-        let first = first?;
-        let mut before = first.clone();
-        loop {
-            let now = read().await?;
-            if let Some(Backlog { table, host, .. }) =
-                now.values().find(|it| it.read_only != 0 && wait.elapsed() > READ_ONLY_WAIT)
-            {
-                return Err(Unavailable(format!(
-                    "{}.{table} is read-only on {host}. Check its Keeper session",
-                    self.database
-                )));
-            }
-            let mut reads = before.iter().chain(&now);
-            let behind = reads.find(|(key, it)| {
-                it.read_only != 0 || first.get(key).is_none_or(|first| it.lacks_rows_of(first))
-            });
-            if behind.is_none() || wait.times_out(limit).await {
-                return Ok(behind.map(|(_, it)| it.clone()));
-            }
-            before = now;
-        }
+    pub(super) async fn marks_of(&self, table: &String, is_open: bool) -> Result<Marks> {
+        Ok(self.marks([table], |_| is_open).await?.remove(table).unwrap_or_default())
     }
 }
 
@@ -234,10 +244,31 @@ impl Objects {
         self.own.iter().chain(self.others.values().flatten())
     }
 
+    /// Gives the objects of each server.
+    pub(super) fn of_each(&self) -> impl Iterator<Item = &Vec<Object>> {
+        [&self.own].into_iter().chain(self.others.values())
+    }
+
+    /// Gives those of the server of the URL, and the views that append on another one only.
+    pub(super) fn with_appending_views(&self) -> Vec<Object> {
+        let views = self.others.values().flatten().filter(|it| it.appends() && self.get(&it.name).is_none());
+        let views = BTreeMap::from_iter(views.map(|it| (&it.name, it)));
+        self.own.iter().chain(views.into_values()).cloned().collect()
+    }
+
+    /// Gives the table that has the rows of a table or a view without TO, on the server of the URL.
+    pub(super) fn store(&self, name: &str) -> Option<&Object> {
+        Some(self.get(name)?.store(&self.own))
+    }
+
+    /// Whether the table, or the inner table of the view, has rows on any server.
+    pub(super) fn has_rows(&self, name: &str) -> bool {
+        self.of_each().any(|all| all.iter().any(|it| it.name == name && it.store(all).has_rows()))
+    }
+
     /// Gives these tables, and what passes rows on to them on any server.
     pub(super) fn inlets(&self, database: &str, tables: &BTreeSet<String>) -> Vec<&Object> {
-        let each = [&self.own].into_iter().chain(self.others.values());
-        each.flat_map(|all| inlets(all, database, tables)).collect()
+        self.of_each().flat_map(|all| inlets(all, database, tables)).collect()
     }
 
     /// Fails if only some servers have the object.

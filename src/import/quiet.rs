@@ -1,7 +1,8 @@
 //! Finds the rows that are still on their way into tables, on any replica, and waits for those of the source.
 
 use super::Result;
-use super::endpoint::{Endpoint, Named, POLL_MS};
+use super::endpoint::{Endpoint, POLL_MS};
+use super::fetches::Patience;
 use super::rules::object::Object;
 use super::rules::writers::{Statement, how_to_stop};
 use crate::author::Error::Refused;
@@ -9,15 +10,10 @@ use crate::wait::Wait;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::quoting::literal;
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 /// Returns once the server of the URL has every row of these tables, and nothing more is coming. It does not wait for merges.
-pub(super) async fn wait(
-    source: &Endpoint,
-    tables: &BTreeSet<String>,
-    limit: Duration,
-    tell: &dyn Fn(&str),
-) -> Result<()> {
+pub(super) async fn wait(source: &Endpoint, tables: &BTreeSet<String>, patience: Patience<'_>) -> Result<()> {
+    let Patience { limit, tell } = patience;
     let (mut wait, mut clear_looks, mut has_told) = (Wait::every_ms(POLL_MS), 0, false);
     let late = |what: &str| {
         Refused(format!(
@@ -41,15 +37,71 @@ pub(super) async fn wait(
         clear_looks = 0;
         wait.pause().await;
     }
-    let behind = source
-        .fetched(&source.own, tables, limit.saturating_sub(wait.elapsed()).max(Duration::from_secs(2)))
-        .await?;
-    behind.map_or(Ok(()), |it| {
-        Err(late(&format!(
-            "{} has not fetched all rows of {}, as system.replication_queue shows",
-            it.host, it.table
-        )))
-    })
+    source.fetched(&source.own, tables, patience).await?.map_or(Ok(()), |why| Err(Refused(why)))
+}
+
+/// Says what would keep [`wait`] from ending even when all writers have stopped.
+pub(super) async fn stuck(
+    source: &Endpoint,
+    tables: &BTreeSet<String>,
+    patience: Patience<'_>,
+) -> Result<Vec<String>> {
+    let objects = source.objects().await?;
+    let inlets = objects.inlets(&source.database, tables);
+    let among = source.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
+    // The reason of a failure may quote a row.
+    let failing = format!(
+        "SELECT concat(mutation_id, ' of ', table) AS name FROM system.mutations WHERE NOT is_done AND latest_fail_reason != '' AND {among}"
+    );
+    let mut stuck = Vec::from_iter(source.names_anywhere(&failing).await?.iter().map(|mutation| {
+        format!("on the source, the mutation {mutation} keeps failing, as system.mutations shows. End it with KILL MUTATION, or remove its cause")
+    }));
+    if inlets.iter().any(|it| it.engine.is_distributed()) {
+        let blocked = format!(
+            "SELECT table AS name FROM system.distribution_queue WHERE data_files > 0 AND (is_blocked OR error_count > 0) AND {among}"
+        );
+        stuck.extend(source.names_anywhere(&blocked).await?.iter().map(|name| {
+            format!("on the source, {name} cannot send the rows in its queue, as system.distribution_queue shows. Remove that cause")
+        }));
+    }
+    let behind = source.fetched(&source.own, tables, patience).await?;
+    stuck.extend(
+        behind.map(|why| {
+            format!("on the source, {why}. Remove that cause, or give --from-url another replica")
+        }),
+    );
+    Ok(stuck)
+}
+
+/// Waits for the mutations that have begun by now, so that the writers need not.
+pub(super) async fn await_mutations(
+    source: &Endpoint,
+    tables: &BTreeSet<String>,
+    patience: Patience<'_>,
+) -> Result<()> {
+    let (mut wait, first) = (Wait::every_ms(POLL_MS), mutations(source, tables).await?);
+    if let Some(mutation) = first.first() {
+        (patience.tell)(&format!("Waiting for the source's mutation {mutation}."));
+        while let Some(left) = mutations(source, tables).await?.intersection(&first).next() {
+            if wait.times_out(patience.limit).await {
+                return Err(Refused(format!(
+                    "on the source, the mutation {left} has not ended after {} s, and the writers would have to wait for it. \
+                     Run the command again when system.mutations shows it as done, or allow more time with --wait",
+                    patience.limit.as_secs()
+                )));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Names the unfinished mutations of these tables.
+pub(super) async fn mutations(source: &Endpoint, tables: &BTreeSet<String>) -> Result<BTreeSet<String>> {
+    let among = source.among(tables);
+    let select = format!(
+        "SELECT concat(mutation_id, ' of ', table) AS name FROM system.mutations WHERE NOT is_done AND {among}"
+    );
+    source.names_anywhere(&select).await
 }
 
 /// Says what is on its way.
@@ -57,10 +109,7 @@ pub(super) async fn pending(source: &Endpoint, tables: &BTreeSet<String>) -> Res
     let (objects, database) = (source.objects().await?, &source.database);
     let inlets = objects.inlets(database, tables);
     let among = source.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
-    let names = async |select: String| -> Result<BTreeSet<String>> {
-        Ok(source.all.ask::<Named>(&select).await?.into_values().flatten().map(|it| it.name).collect())
-    };
-    let mut pending = writes(source, &inlets).await?;
+    let mut pending = BTreeSet::from_iter(writes(source, &inlets).await?.into_iter().map(|it| it.what));
     let mut places = vec![("mutations WHERE NOT is_done AND", "has an unfinished mutation")];
     if inlets.iter().any(|it| it.engine.is_distributed()) {
         places.push((
@@ -69,7 +118,9 @@ pub(super) async fn pending(source: &Endpoint, tables: &BTreeSet<String>) -> Res
         ));
     }
     for (place, what) in places {
-        let found = names(format!("SELECT DISTINCT table AS name FROM system.{place} {among}")).await?;
+        let found = source
+            .names_anywhere(&format!("SELECT DISTINCT table AS name FROM system.{place} {among}"))
+            .await?;
         pending.extend(found.iter().map(|name| format!("{name} {what}")));
     }
     let buffers = inlets.iter().filter(|it| it.engine.is_buffer() && it.stored_bytes > 0);
@@ -79,23 +130,33 @@ pub(super) async fn pending(source: &Endpoint, tables: &BTreeSet<String>) -> Res
     let mut refreshing = BTreeSet::new();
     if inlets.iter().any(|it| it.is_refreshed()) {
         let database = literal(database);
-        refreshing = names(format!("SELECT view AS name FROM system.view_refreshes WHERE database = {database} AND status != 'Disabled'")).await?;
+        refreshing = source.names_anywhere(&format!("SELECT view AS name FROM system.view_refreshes WHERE database = {database} AND status != 'Disabled'")).await?;
     }
     let is_stopped = |it: &Object| it.is_refreshed() && !refreshing.contains(&it.name);
     pending.extend(inlets.iter().filter(|it| !is_stopped(it)).filter_map(|it| how_to_stop(it)));
     Ok(pending)
 }
 
-/// Says which writes to these objects have begun, and not ended.
-pub(super) async fn writes(endpoint: &Endpoint, inlets: &[&Object]) -> Result<BTreeSet<String>> {
-    let among = endpoint.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
+/// A write that has begun, and not ended.
+pub(super) struct Write {
+    pub inlet: String,
+    pub what: String,
+}
+
+pub(super) async fn writes(endpoint: &Endpoint, inlets: &[&Object]) -> Result<Vec<Write>> {
+    let names = BTreeSet::from_iter(inlets.iter().map(|it| &it.name));
+    let among = endpoint.among(names.iter().copied());
     // An asynchronous insert leaves its queue to become a statement, so the queue is read first.
     let select = format!("SELECT DISTINCT table AS name FROM system.asynchronous_inserts WHERE {among}");
-    let queued = endpoint.all.ask::<Named>(&select).await?.into_values().flatten();
-    let mut writes = BTreeSet::from_iter(queued.map(|it| format!("{} has asynchronous inserts", it.name)));
+    let queued = endpoint.names_anywhere(&select).await?.into_iter();
+    let mut writes = Vec::from_iter(
+        queued.map(|inlet| Write { what: format!("{inlet} has asynchronous inserts"), inlet }),
+    );
     for statement in endpoint.all.ask::<Statement>(Statement::SELECT).await?.values().flatten() {
-        let named = inlets.iter().find(|it| statement.names(&endpoint.database, &it.name));
-        writes.extend(named.map(|it| format!("the query {} writes to {}", statement.query_id, it.name)));
+        writes.extend(statement.written(&endpoint.database, &names).into_iter().map(|inlet| Write {
+            what: format!("the query {} writes to {inlet}", statement.query_id),
+            inlet,
+        }));
     }
     Ok(writes)
 }

@@ -28,6 +28,9 @@ pub(crate) struct Report {
     pub created: Vec<String>,
     pub by_hand: Vec<ByHand>,
     pub tables: Vec<TableReport>,
+    /// It is the command that checks a finished import.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub diff: Option<String>,
     /// It is how long the writers were stopped, or before that how long the changed partitions took.
     pub pause_seconds: f64,
 }
@@ -60,6 +63,9 @@ pub(crate) struct TableReport {
     pub expired_rows: u64,
     /// These columns seemed to differ, but another order of merges would explain that.
     pub not_compared: BTreeSet<String>,
+    /// Its sums of floats are equal only apart from their rounding.
+    #[serde(skip)]
+    pub is_rounded: bool,
     /// It is how long its changed partitions took.
     pub seconds: f64,
     /// It is the `diff` of a partition that differed twice.

@@ -4,7 +4,6 @@ use super::Result;
 use super::endpoint::{Endpoint, Named, Objects, reached};
 use super::rules::address::{Address, Host, Ports};
 use super::rules::object::Object;
-use super::rules::schema::Scope;
 use crate::author::Error::{self, Refused};
 use crate::author::{Reach, Session};
 use publication_protocol::sql::quoting::{identifier, literal};
@@ -12,9 +11,14 @@ use publication_protocol::types::identity::is_beside_target;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
-const OLDEST_TESTED: [u32; 2] = [24, 8];
+/// An older server has no list of its detached tables.
+const LISTS_DETACHED: [u32; 2] = [24, 8];
 /// 24.8 also lists each table that was renamed or dropped as detached, and SHOW CREATE then fails with one of these.
 const NO_SUCH_TABLE: [&str; 2] = ["CANNOT_GET_CREATE_TABLE_QUERY", "UNKNOWN_TABLE"];
+const OF_PORT: &str =
+    "Pass --from-address with the native port of the server of --from-url, as the new servers reach it";
+const OF_CERTIFICATE: &str = "The new servers do not accept the source's certificate. Pass --from-address with a name that the certificate has, \
+    and give them its CA in openSSL.client.caConfig";
 
 /// How the user has named the source.
 pub(crate) struct Origin {
@@ -72,8 +76,8 @@ impl Source {
     }
 
     pub(super) fn warning(&self) -> Option<String> {
-        (self.endpoint.version[..] < OLDEST_TESTED[..])
-            .then(|| "the source is older than ClickHouse 24.8, and was never tested. Each partition is compared all the same".to_owned())
+        (self.endpoint.version[..] < LISTS_DETACHED[..])
+            .then(|| "the source is older than ClickHouse 24.8, and does not list its detached tables, which stay behind".to_owned())
     }
 
     /// Gives the database's detached objects, which `system.tables` leaves out. Before 24.8, no system table lists them.
@@ -83,7 +87,7 @@ impl Source {
             statement: String,
         }
         let mut detached = Vec::new();
-        if self.endpoint.version[..] < OLDEST_TESTED[..] {
+        if self.endpoint.version[..] < LISTS_DETACHED[..] {
             return Ok(detached);
         }
         let (database, settings) = (&self.endpoint.database, &self.endpoint.own.settings);
@@ -109,7 +113,6 @@ impl Source {
 
     async fn check_address(&self) -> Result<()> {
         let address = &self.address.text;
-        let advice = "Pass --from-address with the native port of the server of --from-url, as the new servers reach it";
         let servers =
             reached(&self.puller, &self.remote("system", "merge_tree_settings"), &self.settings).await;
         if let Err(error) = &servers {
@@ -121,18 +124,27 @@ impl Source {
             )
             .join(" ");
             return Err(Refused(format!(
-                "the new server cannot read from {address}: {}\n{advice}",
-                cause.trim_end_matches(" Log:")
+                "the new server cannot read from {address}: {}\n{}",
+                cause.trim_end_matches(" Log:"),
+                if error.to_string().to_lowercase().contains("certificate") {
+                    OF_CERTIFICATE
+                } else {
+                    OF_PORT
+                }
             )));
         }
         if servers? == BTreeSet::from([self.endpoint.server().id.to_string()]) {
             return Ok(());
         }
-        Err(Refused(format!("{address} does not always lead to the same server as --from-url. {advice}")))
+        Err(Refused(format!("{address} does not always lead to the same server as --from-url. {OF_PORT}")))
     }
 
-    /// Gives a refusal for each table that has rows which the server of the URL does not get.
-    pub(super) async fn separate_copies(&self, objects: &Objects, scope: &Scope) -> Result<Vec<String>> {
+    /// Gives a refusal for each table that has rows which the server of the URL does not get. `is_wanted` tells those that must move.
+    pub(super) async fn separate_copies(
+        &self,
+        objects: &Objects,
+        is_wanted: impl Fn(&Object) -> bool,
+    ) -> Result<Vec<String>> {
         #[derive(Deserialize)]
         struct Replica {
             table: String,
@@ -147,12 +159,14 @@ impl Source {
         let of = |server: u64, table: &str| replicas.get(&server)?.iter().find(|it| it.table == table);
         let (own, mut refusals) = (self.endpoint.server().id, Vec::new());
         for (server, others) in &objects.others {
-            let has_rows =
-                others.iter().filter(|it| it.is_merge_tree() && it.stored_rows > 0 && scope.includes(it));
-            for name in has_rows.map(|it| &it.name) {
-                if of(own, name)
-                    .zip(of(*server, name))
-                    .is_none_or(|(own, other)| own.keeper_path != other.keeper_path)
+            for object in others.iter().filter(|it| is_wanted(it)) {
+                let (name, store) = (&object.name, object.store(others));
+                let own_replica = objects.store(name).and_then(|it| of(own, &it.name));
+                if (store.is_merge_tree() || store.is_log())
+                    && store.has_rows()
+                    && own_replica
+                        .zip(of(*server, &store.name))
+                        .is_none_or(|(own, other)| own.keeper_path != other.keeper_path)
                 {
                     refusals.push(format!(
                         "{name} has a separate copy with rows on {}, which would be left behind. Insert the rows that the server of \
@@ -162,7 +176,11 @@ impl Source {
                 }
             }
         }
-        let unseen = objects.own.iter().filter(|it| scope.includes(it)).filter_map(|it| of(own, &it.name));
+        let unseen = objects
+            .own
+            .iter()
+            .filter(|it| is_wanted(it))
+            .filter_map(|it| of(own, &it.store(&objects.own).name));
         if let Some(Replica { table, active_replicas, .. }) =
             unseen.into_iter().find(|it| it.active_replicas > replicas.len())
         {

@@ -1,6 +1,8 @@
 //! Creates, loads, counts and drops one candidate.
 
-use super::definition::{SUSPICIOUS_TTL, setting_to_allow, settings_of_a_copy, with_table_setting};
+use super::definition::{
+    SUSPICIOUS_KEY, SUSPICIOUS_TTL, setting_to_allow, settings_of_a_copy, with_table_setting,
+};
 use super::order::Sorting;
 use super::session::{only_on, text};
 use super::target::{Replica, columns, groups, replicas};
@@ -51,6 +53,8 @@ pub(crate) struct Candidate<'a> {
     route: &'a Route,
     /// Random, so whatever has this name is ours.
     name: &'a str,
+    /// It is set for a table of an import, whose definition another cluster has accepted already.
+    uuid: Option<&'a str>,
 }
 
 /// What the candidate holds after the load.
@@ -95,7 +99,11 @@ pub(crate) struct Progress {
 impl<'a> Candidate<'a> {
     /// Creates nothing yet.
     pub(crate) fn new(session: &'a Session, target: &'a Target, route: &'a Route, name: &'a str) -> Self {
-        Self { session, target, route, name }
+        Self { session, target, route, name, uuid: None }
+    }
+
+    pub(crate) fn imported_as(self, uuid: &'a str) -> Self {
+        Self { uuid: Some(uuid), ..self }
     }
 
     pub(crate) fn shown(&self) -> String {
@@ -346,8 +354,12 @@ impl<'a> Candidate<'a> {
         definition: &str,
         settings: &mut Vec<(String, String)>,
     ) -> Result<()> {
-        let mut sql =
-            format!("CREATE TABLE {}{} {definition}", self.target.sibling(table), self.target.on_cluster());
+        let uuid = self.uuid.map(|it| format!(" UUID {}", literal(it))).unwrap_or_default();
+        let mut sql = format!(
+            "CREATE TABLE {}{uuid}{} {definition}",
+            self.target.sibling(table),
+            self.target.on_cluster()
+        );
         loop {
             let sent: Vec<(&str, &str)> =
                 settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
@@ -374,10 +386,14 @@ impl<'a> Candidate<'a> {
             }
             match setting_to_allow(&error).filter(|name| sent.iter().all(|(sent, _)| sent != name)) {
                 // Such a TTL can delete every row, so only the author can allow one that the target does not have.
-                Some(SUSPICIOUS_TTL) if self.has_new_ttl(definition) => {
+                Some(SUSPICIOUS_TTL) if self.uuid.is_none() && self.has_new_ttl(definition) => {
                     return Err(error.within(&format!(
                         "the new TTL needs {SUSPICIOUS_TTL} = 1 in the settings of your ClickHouse user"
                     )));
+                }
+                // Merges change the values of such a key, so only the copy of an existing table may have one.
+                Some(SUSPICIOUS_KEY) if self.uuid.is_none() && !definition.starts_with("AS ") => {
+                    return Err(error.within(&format!("cannot create {}.{table}", self.target.database)));
                 }
                 Some(name) => settings.push((name.to_owned(), "1".to_owned())),
                 None => return Err(error.within(&format!("cannot create {}.{table}", self.target.database))),

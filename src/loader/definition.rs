@@ -15,9 +15,15 @@ const HIDDEN: &str = "'[HIDDEN]'";
 
 /// It allows a TTL that reads a dictionary, depends on no column, or is not deterministic.
 pub(super) const SUSPICIOUS_TTL: &str = "allow_suspicious_ttl_expressions";
-/// The server's errors about such a TTL do not name that setting.
-const SUSPICIOUS_TTL_ERRORS: [&str; 2] =
-    ["TTL expression cannot contain non-deterministic functions", "does not depend on any of the columns"];
+/// It allows a `SimpleAggregateFunction` in a key.
+pub(super) const SUSPICIOUS_KEY: &str = "allow_suspicious_primary_key";
+/// These errors do not name the setting that allows what they refuse.
+const UNNAMED_SETTINGS: [(&str, &str); 4] = [
+    ("TTL expression cannot contain non-deterministic functions", SUSPICIOUS_TTL),
+    ("does not depend on any of the columns", SUSPICIOUS_TTL),
+    ("is not allowed in key expression", SUSPICIOUS_KEY),
+    ("which is not found in the target table", "allow_materialized_view_with_bad_select"),
+];
 
 /// Under these settings a column is created as it is written.
 pub(crate) const PLAIN_COLUMNS: &[(&str, &str)] =
@@ -139,8 +145,8 @@ pub(super) async fn settings_of_a_copy(session: &Session, target: &Target) -> Re
 /// The setting that a refused CREATE asks for. The target was created with it, for example for `LowCardinality(UInt16)`.
 pub(crate) fn setting_to_allow(error: &Error) -> Option<&str> {
     let Error::Refused(message) = error else { return None };
-    if SUSPICIOUS_TTL_ERRORS.iter().any(|words| message.contains(words)) {
-        return Some(SUSPICIOUS_TTL);
+    if let Some((_, setting)) = UNNAMED_SETTINGS.iter().find(|(words, _)| message.contains(words)) {
+        return Some(setting);
     }
     let mut words = message.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let starts = [

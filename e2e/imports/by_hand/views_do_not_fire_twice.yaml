@@ -1,7 +1,7 @@
 # The totals are imported, so the printed INSERT must not feed them again: neither through the application's view nor through a new one.
 steps:
   - old: |
-      CREATE TABLE payments (cents UInt64) ENGINE = Log;
+      CREATE TABLE payments (cents UInt64) ENGINE = Memory;
       CREATE TABLE totals (cents UInt64) ENGINE = MergeTree ORDER BY tuple();
       CREATE MATERIALIZED VIEW adds TO totals AS SELECT sum(cents) AS cents FROM payments;
       CREATE MATERIALIZED VIEW adds_fees TO totals AS SELECT count() AS cents FROM payments;

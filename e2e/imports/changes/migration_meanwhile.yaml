@@ -5,9 +5,6 @@ steps:
     errors: [[events]]
   - new_each: SELECT count() FROM events
     gives: 0
-  - run: import $db
-    refuses: [[events, twice]]
-  - new: ALTER TABLE events $on ADD COLUMN twice UInt64 DEFAULT id * 2
   - run: import $db --finish --stop-writers $ask
     meanwhile: [{at: asked, steps: [{old: CREATE TABLE added ENGINE = MergeTree ORDER BY id AS SELECT 1 AS id}]}]
     errors: [[added]]

@@ -24,8 +24,7 @@ steps:
     refuses: [[adds, source lacks, --skip], [fees, defined otherwise, --skip], [report, defined otherwise, --skip], [taxed, defined otherwise]]
     never: [stays]
   - run: import $db --dry-run --skip adds --skip fees --skip report --skip taxed
-    refuses: [[totals.unit has another default]]
-  - remedy: ALTER TABLE
+    says: [totals has changed on the source]
   - new: |
       DROP VIEW adds $on SYNC;
       DROP VIEW fees $on SYNC;

@@ -18,4 +18,4 @@ steps:
       DETACH TABLE stopped $on
   - run: import $db --finish --yes
     json:
-      byHand: [{name: nightly}, {name: stopped}]
+      byHand: [{name: stopped}]

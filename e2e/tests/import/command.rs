@@ -6,7 +6,7 @@ use publication_e2e::cluster::{CLUSTER, Client};
 use publication_e2e::error::Context;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::{Error, Result};
+use publication_e2e::{Error, Result, paths};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -46,7 +46,10 @@ impl Running {
         let ask = "touch asked; while [ -e asked ]; do sleep 0.05; done";
         let words = words(line).into_iter().map(|word| if word == "$ask" { ask } else { word });
         let mut command = Command::new(program);
-        command.args(words).args(["-n", NAMESPACE, "--cluster", &format!("{PLATFORM}/{CLUSTER_OBJECT}")]);
+        command.args(words);
+        if !line.starts_with("diff") {
+            command.args(["-n", NAMESPACE, "--cluster", &format!("{PLATFORM}/{CLUSTER_OBJECT}")]);
+        }
         if line.starts_with("import") && !line.contains("--from-url") && !line.contains("--cancel") {
             command.args(["--from-url", &stage.source.proxy.url()]);
         }
@@ -132,6 +135,15 @@ pub struct Outcome {
 impl Outcome {
     pub fn json(&self) -> Result<Value> {
         serde_json::from_str(&self.stdout).map_err(|_| self.lacks("JSON"))
+    }
+
+    /// Runs the `diff` that this run has printed, which must find the tables equal.
+    pub async fn passes_its_diff(&self, stage: &Stage<'_>) -> Result<()> {
+        let report = self.json()?;
+        let line = report["diff"].as_str().and_then(|it| it.strip_prefix("publication-operator "));
+        let line = line.ok_or_else(|| self.lacks("a diff command"))?.replace('\'', "\"");
+        let diff = Running::start(&paths::operator()?, stage, &line, &BTreeMap::new(), false)?.end().await?;
+        diff.require(diff.exit == Some(0), "exit code 0")
     }
 
     pub fn says(&self, text: &str) -> bool {

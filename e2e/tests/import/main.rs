@@ -5,6 +5,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
+mod applications;
 mod bed;
 mod command;
 mod files;
@@ -70,6 +71,16 @@ fn main() {
     let mut trials = Vec::new();
     for file in files::all() {
         trials.push(suite.trial(&file.name.clone(), file.shape, async move |stage| file.play(stage).await));
+    }
+    for (name, source) in applications::ALL {
+        for (creator, is_migrated) in [("import", false), ("application", true)] {
+            let play = async move |stage: &mut Stage<'_>| applications::play(stage, name, is_migrated).await;
+            trials.push(suite.trial(
+                &format!("application_{name}_created_by_{creator}"),
+                applications::shape(source),
+                play,
+            ));
+        }
     }
     for seed in seeds() {
         let play = async move |stage: &mut Stage<'_>| judge::play(stage, seed).await;

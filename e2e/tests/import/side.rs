@@ -66,10 +66,15 @@ impl Side {
         Ok(inventory)
     }
 
-    /// Gives each MergeTree table's name, and a query for its rows as they are after all merges.
+    /// Gives the name of each MergeTree or Log table and each view without TO, and a query for its rows as they are after all merges.
     pub async fn reads(&self) -> Result<Vec<(String, String)>> {
-        let tables = self.about("SELECT name, engine FROM system.tables")
-            + " AND engine LIKE '%MergeTree' AND NOT startsWith(name, '.inner')";
+        self.reads_where("match(engine, 'MergeTree$|Log$') OR (engine = 'MaterializedView' AND match(create_table_query, ' ENGINE = .*MergeTree'))").await
+    }
+
+    /// The same for the objects that meet a condition of `system.tables`.
+    pub async fn reads_where(&self, condition: &str) -> Result<Vec<(String, String)>> {
+        let tables = self.about("SELECT name FROM system.tables");
+        let tables = format!("{tables} AND ({condition}) AND NOT startsWith(name, '.')");
         let mut reads = Vec::new();
         for table in self.servers[0].rows(&tables).await? {
             let columns = format!(
@@ -82,8 +87,7 @@ impl Side {
                     if column[1].starts_with("AggregateFunction") { "finalizeAggregation" } else { "" };
                 format!("{function}({})", quoted(&column[0]))
             }));
-            let merged = if table[1].trim_start_matches("Replicated") == "MergeTree" { "" } else { "FINAL" };
-            let query = format!("SELECT {} FROM {} {merged}", values.join(", "), quoted(&table[0]));
+            let query = format!("SELECT {} FROM {} SETTINGS final = 1", values.join(", "), quoted(&table[0]));
             reads.push((table[0].clone(), query));
         }
         Ok(reads)

@@ -151,7 +151,7 @@ impl<'a> Stage<'a> {
         self.cluster.amend(fields).await
     }
 
-    /// Fails unless every new replica has the rows of each MergeTree table of the source, but for those that are `left_out`.
+    /// Fails unless every new replica has the rows of each table of the source that an import copies, but for those that are `left_out`.
     pub async fn has_arrived(&self, left_out: &[String]) -> Result<()> {
         for (table, read) in self.old.reads().await? {
             if !left_out.contains(&table) {

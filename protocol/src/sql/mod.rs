@@ -10,7 +10,7 @@ pub mod marks;
 pub(crate) mod parentheses;
 pub mod parse;
 pub mod quoting;
-pub(crate) mod refreshable;
+pub mod refreshable;
 pub mod secrets;
 pub mod shape;
 pub(crate) mod sharding_key;

@@ -15,21 +15,22 @@ const UNITS: [(&str, u64); 7] = [
 ];
 
 /// When a view is refreshed, and what it does with its result.
-pub(crate) struct Refreshable {
+#[derive(Debug)]
+pub struct Refreshable {
     /// The time between two refreshes, or 0 if the schedule is unknown.
     pub(crate) period_seconds: u64,
     /// Otherwise each refresh replaces the whole table.
-    pub(crate) appends: bool,
+    pub appends: bool,
     /// With `APPEND INCREMENTAL`, it reads only the blocks whose numbers are higher than those that it has read before.
     pub(crate) is_incremental: bool,
     /// There is none if the view has an inner table.
-    pub(crate) to: Option<TableName>,
+    pub to: Option<TableName>,
     has_all_replicas: bool,
 }
 
 impl Refreshable {
     /// Gives `None` unless this creates a refreshable view. The text may end before the columns.
-    pub(crate) fn of(create: &str) -> Option<Self> {
+    pub fn of(create: &str) -> Option<Self> {
         let tokens = lex(create);
         // The first six tokens are `CREATE MATERIALIZED VIEW db.name`, and the columns or the query end the clauses.
         let clauses = tokens.get(6..)?.split(|it| *it == Token::Symbol('(') || it.is_word("AS")).next()?;
@@ -66,7 +67,7 @@ impl Refreshable {
     }
 
     /// In a Replicated database, one replica refreshes for all unless the view says otherwise.
-    pub(crate) fn runs_on_each_replica(&self, in_replicated_database: bool) -> bool {
+    pub fn runs_on_each_replica(&self, in_replicated_database: bool) -> bool {
         !in_replicated_database || self.has_all_replicas
     }
 }

@@ -46,6 +46,9 @@ pub(super) struct Args {
     /// Leave this column out. Can be repeated.
     #[arg(long, value_name = "NAME")]
     ignore_column: Vec<String>,
+    /// Leave this table of the DATABASE out. Can be repeated.
+    #[arg(long, value_name = "TABLE")]
+    skip: Vec<String>,
     /// Pair rows by these columns, to tell changed rows from missing ones. Defaults to a sorting key that both sides have.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     key: Vec<String>,
@@ -103,6 +106,19 @@ pub(super) struct Source {
 impl Source {
     pub(super) fn url(&self) -> Option<&String> {
         self.from_url.as_ref().filter(|it| !it.is_empty())
+    }
+
+    /// Gives its options with their values, for a command that reads the same source.
+    pub(super) fn options(&self) -> [(&'static str, Option<String>); 6] {
+        let shown = |path: &Option<PathBuf>| path.as_ref().map(|it| it.display().to_string());
+        [
+            ("--from-url", self.from_url.clone()),
+            ("--from-user", self.from_user.clone()),
+            ("--from-password-file", shown(&self.from_password_file)),
+            ("--from-ca-file", shown(&self.from_ca_file)),
+            ("--from-clickhouse-cluster", self.from_clickhouse_cluster.clone()),
+            ("--from-database", self.from_database.clone()),
+        ]
     }
 
     pub(super) fn session(&self) -> Option<Result<Session, Stop>> {
@@ -184,6 +200,7 @@ async fn compare(
     let options = Options {
         filter: args.filter.clone(),
         ignored_columns: args.ignore_column.clone(),
+        skipped_tables: args.skip.iter().cloned().collect(),
         key: args.key.iter().map(|it| it.trim().to_owned()).collect(),
         without_final: args.no_final,
         allows_new_rows: args.allow_new_rows,

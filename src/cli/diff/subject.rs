@@ -30,12 +30,23 @@ impl Name {
             )),
         }
     }
+
+    /// Gives it as a command line names it.
+    pub(in crate::cli) fn written(&self) -> String {
+        match self {
+            Self::Database(database) => shell_word(&quoted(database)),
+            Self::Table(name) => written(&name.database, &name.table),
+        }
+    }
 }
 
 /// Gives a table as a command line names it.
 pub(in crate::cli) fn written(database: &str, table: &str) -> String {
-    let name = |name: &str| if name.contains(['.', '`']) { identifier(name) } else { name.to_owned() };
-    shell_word(&format!("{}.{}", name(database), name(table)))
+    shell_word(&format!("{}.{}", quoted(database), quoted(table)))
+}
+
+fn quoted(name: &str) -> String {
+    if name.contains(['.', '`']) { identifier(name) } else { name.to_owned() }
 }
 
 pub(super) fn of(args: &Args) -> Result<Subject, String> {
@@ -43,6 +54,9 @@ pub(super) fn of(args: &Args) -> Result<Subject, String> {
     let right = args.right.as_deref().map_or(Ok(left.clone()), Name::parse)?;
     if !args.key.is_empty() && matches!(right, Name::Database(_)) {
         return Err("--key needs a table. Write it as DATABASE.TABLE".to_owned());
+    }
+    if !args.skip.is_empty() && matches!(right, Name::Table(_)) {
+        return Err("--skip needs a whole database. Write only its name".to_owned());
     }
     let has_other = args.from.url().is_some();
     // The variables may be set for other commands, but an option that is typed must have an effect.

@@ -1,6 +1,6 @@
 //! `import --finish` plans every publication, has the writers stopped, copies the rest, and publishes.
 
-use super::{Run, screen};
+use super::{Run, check, screen};
 use crate::cli::confirm;
 use crate::cli::exit::REFUSED;
 use crate::cli::failure::Stop;
@@ -21,6 +21,7 @@ impl Run<'_> {
         if !self.report.errors.is_empty() {
             return Ok(REFUSED);
         }
+        import.await_source().await?;
         // Whoever stops the writers should know of an approval first.
         self.report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
         self.report.told_warnings = self.report.warnings.len();
@@ -80,7 +81,7 @@ impl Run<'_> {
         written_before: &BTreeSet<String>,
     ) -> Result<u8, Stop> {
         note("Copying the rest.");
-        screen::beside(self.progress, self.destination, import.copy_the_rest(self.args.wait, &note)).await?;
+        screen::beside(self.progress, self.destination, import.copy_the_rest()).await?;
         import.name_candidates().await?;
         let looked = import.look().await;
         if looked != Ok(BTreeSet::new()) {
@@ -91,12 +92,15 @@ impl Run<'_> {
             )));
         }
         let candidates = import.candidates();
-        note(&format!("Publishing {} table(s).", candidates.len()));
+        note(&format!(
+            "Publishing {} table(s).",
+            BTreeSet::from_iter(candidates.iter().map(|it| &it.table)).len()
+        ));
         self.is_publishing = true;
         let objects = self.publications.create(&candidates, written_before).await?;
         let code = self
             .publications
-            .follow(&objects, self.report, &mut |table| import.note_published(table))
+            .follow(&objects, self.report, &mut |candidate| import.note_published(candidate))
             .await?;
         self.is_publishing = false;
         if code != 0 {
@@ -118,6 +122,8 @@ impl Run<'_> {
             )));
         }
         import.clean_up().await?;
+        import.create_the_last(self.report).await?;
+        self.report.diff = Some(check::command(self.args, self.destination.cluster(), import));
         self.end(Ending::Finished)
     }
 }

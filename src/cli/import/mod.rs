@@ -1,5 +1,6 @@
 //! The `import` command moves a database from another cluster while its application runs, and publishes it when the writers stop.
 
+mod check;
 mod finish;
 mod publications;
 mod screen;
@@ -16,7 +17,7 @@ use super::target::{qualified, reference};
 use crate::api::ClusterRef;
 use crate::author::Session;
 use crate::import::{
-    Destination, Ending, Host, Import, ImportOptions, Origin, Progress, Report, Risk, Scope,
+    Destination, Ending, Host, Import, ImportOptions, Origin, Patience, Progress, Report, Risk, Scope,
 };
 use publications::Publications;
 use std::collections::BTreeSet;
@@ -61,7 +62,7 @@ pub(super) struct Args {
     /// Do not ask, because the writers have stopped already.
     #[arg(short, long, requires = "finish", help_heading = FINISH)]
     yes: bool,
-    /// Wait this long for the rows that are still on their way on the source.
+    /// Wait this long for the source's last rows, for a refresh, and for a replica that does not get on.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m", help_heading = FINISH)]
     wait: Duration,
     /// Stop following the publications after this long, with exit code 2. They continue.
@@ -241,7 +242,9 @@ impl<'a> Run<'a> {
         stored: &mut Option<Import<'a>>,
     ) -> Result<u8, Stop> {
         let Some(options) = options else { return self.cancel().await };
-        let import = stored.insert(Import::connect(options, self.destination, self.progress).await?);
+        let patience = Patience { limit: self.args.wait, tell: &note };
+        let import =
+            stored.insert(Import::connect(options, self.destination, self.progress, patience).await?);
         if !self.args.dry_run {
             self.destination.take_turn(&note).await?;
             let code = self.publications.await_earlier(self.report).await?;
@@ -253,7 +256,7 @@ impl<'a> Run<'a> {
         if !self.args.dry_run {
             self.destination.take_back_candidates(&earlier.submitted).await?;
         }
-        self.report.errors.extend(self.destination.late_rows(&earlier.old_tables).await?);
+        self.report.errors.extend(self.destination.late_rows(&earlier.old_tables).await?.into_values());
         screen::beside(self.progress, self.destination, import.survey(&earlier.published, self.report))
             .await?;
         if self.args.dry_run {

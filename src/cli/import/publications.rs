@@ -13,7 +13,7 @@ use crate::cli::output::note;
 use crate::cli::remote_plan::ask;
 use crate::cli::submit::{Kube, Options, Rows, Spec, Submission};
 use crate::cli::target::{Table, qualified};
-use crate::import::{Ready, Report, each};
+use crate::import::{Ready, Report, each, each_statement};
 use crate::presentation::note::Level;
 use kube::ResourceExt;
 use kube::api::ListParams;
@@ -150,15 +150,14 @@ impl<'a> Publications<'a> {
     ) -> Result<Vec<ClusterPublication>, Stop> {
         let create = async |ready: &'_ Ready| {
             let submission = self.submission(ready, ready.replaces || written_before.contains(&ready.table));
-            let mut annotations = vec![
-                (IMPORTED_FROM_ANNOTATION, ready.source_digest.clone()),
-                (TABLE_ROWS_ANNOTATION, ready.rows.to_string()),
-            ];
+            let mut annotations = vec![(IMPORTED_FROM_ANNOTATION, ready.source_digest.clone())];
+            annotations
+                .extend(ready.partitions.is_empty().then(|| (TABLE_ROWS_ANNOTATION, ready.rows.to_string())));
             annotations.extend(ready.structure.clone().map(|digest| (COPIED_FROM_ANNOTATION, digest)));
-            annotations.extend((!ready.replaces).then(|| (EMPTY_TARGET_ANNOTATION, "true".to_owned())));
+            annotations.extend(is_empty_table(ready).then(|| (EMPTY_TARGET_ANNOTATION, "true".to_owned())));
             submission.create(&submission.spec, &annotations).await
         };
-        each(candidates, create).await
+        each_statement(candidates, create).await
     }
 
     /// Gives the highest exit code of the publications.
@@ -172,7 +171,7 @@ impl<'a> Publications<'a> {
         for object in objects {
             let view = self.outcome(object, deadline).await?;
             if view.outcome == Some(Outcome::Succeeded) || view.has_late_writes() {
-                published(&object.spec.target);
+                published(&object.spec.candidate);
             }
             // The caller looks into the old table of a target that was empty, and says what to do with its rows.
             let is_looked_into =
@@ -192,15 +191,23 @@ impl<'a> Publications<'a> {
         } else {
             Rows { max: Some(ready.rows), ..Rows::ANY }
         };
-        let retention = if ready.replaces { self.args.retain } else { EMPTY_TARGET_RETENTION };
+        let retention = match ready.replaces {
+            true => self.args.retain,
+            false if is_empty_table(ready) => EMPTY_TARGET_RETENTION,
+            // The operator keeps old partitions that were written to.
+            false => Duration::ZERO,
+        };
         let spec = Spec {
             cluster_ref: Some(self.cluster.clone()),
             database: Some(self.args.names().0.to_owned()),
-            target: Some(ready.table.clone()),
+            target: Some(ready.target.clone()),
+            partitions: ready.partitions.clone(),
+            empty_partitions: ready.empty_partitions.clone(),
             candidate: Some(ready.candidate.clone()),
             rows: Some(rows),
             retain: Some(Retain::of(retention)),
-            discard_writes: discards_writes,
+            // A candidate with partitions is newer than the writes that the user lets be replaced.
+            discard_writes: discards_writes && ready.partitions.is_empty(),
             // The tables of the views are imported too.
             accept: vec![PublicationRisk::StaleViews],
             ..Spec::default()
@@ -245,6 +252,10 @@ impl<'a> Publications<'a> {
             self.kube.namespace()
         )
     }
+}
+
+fn is_empty_table(ready: &Ready) -> bool {
+    !ready.replaces && ready.partitions.is_empty()
 }
 
 /// Gives the name under which the publication has retained a target that was empty at the last look.

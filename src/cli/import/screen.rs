@@ -66,11 +66,12 @@ pub(super) fn report(report: &Report, is_dry_run: bool) -> String {
         Ending::Planned => Some("Dry run: nothing was changed.\n".to_owned()),
         Ending::Copied => Some(format!("{}\nNothing is published yet. Repeat this command at any time, or add --finish.\n", pause(&report.tables))),
         Ending::Finished => Some(format!(
-            "The imported tables have the source's rows on every replica{}.{} The writers were stopped for {}.\n{}",
+            "The imported tables have the source's rows on every replica{}.{} The writers were stopped for {}.\n{}{}",
             if report.tables.iter().any(|it| it.expired_rows > 0) { ", except those that are past their TTL" } else { "" },
             if report.by_hand.is_empty() { "" } else { " Run the statements above before you start the writers." },
             seconds(Duration::from_secs_f64(report.pause_seconds)),
-            changed(&report.tables).map(|it| it + "\n").unwrap_or_default()
+            changed(&report.tables).map(|it| it + "\n").unwrap_or_default(),
+            report.diff.as_ref().map(|it| format!("To check it before the writers start:\n  {it}\n")).unwrap_or_default()
         )),
         Ending::Cancelled => Some(format!("Dropped {} working table(s).\n", report.tables.len())),
         Ending::Stopped => None,

@@ -35,6 +35,17 @@ impl Connection {
         if arg.get_help_heading() == Some(HEADING) { arg.help_heading("Your ClickHouse login") } else { arg }
     }
 
+    /// Gives the options of the login with their values, for a command that uses it too.
+    pub(in crate::cli) fn options(&self) -> [(&'static str, Option<String>); 4] {
+        let shown = |path: &Option<PathBuf>| path.as_ref().map(|it| it.display().to_string());
+        [
+            ("--url", self.url.clone()),
+            ("--clickhouse-user", self.clickhouse_user.clone()),
+            ("--password-file", shown(&self.password_file)),
+            ("--ca-file", shown(&self.ca_file)),
+        ]
+    }
+
     /// Whether any part of a login is given.
     pub(in crate::cli) fn has_login(&self) -> bool {
         [&self.url, &self.clickhouse_user].into_iter().flatten().any(|it| !it.is_empty())

@@ -4,9 +4,11 @@ use super::pair::Pair;
 use super::table::{Column, Table};
 use super::text::{has_outer, rewritten, split};
 use publication_protocol::sql::data_type::{Kind, Type};
-use publication_protocol::sql::lexer::{bracketed, outer_parts, unquoted};
+use publication_protocol::sql::lexer::{Token, bracketed, outer_parts, spanned, unquoted};
 use publication_protocol::sql::quoting::literal;
 
+/// Each level of brackets is read once more, and the server's own parser stops at about 300.
+const DEPTH_MAX: usize = 100;
 /// Two times with the same result of one of these functions are on the same day.
 const DAY_OR_LESS: [&str; 5] = ["toStartOfMinute", "toStartOfHour", "toStartOfDay", "toDate", "toYYYYMMDD"];
 /// Two times of the same day have the same result of each of these.
@@ -28,6 +30,9 @@ pub(crate) struct Filter(String);
 
 impl Filter {
     pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
+        if depth(text) > DEPTH_MAX {
+            return Err("it has more than 100 levels of brackets. Write it with fewer");
+        }
         let is_more = has_outer(text, &[",", ";", "SELECT", "SETTINGS", "UNION"]);
         let is_empty = outer_parts(text).is_empty();
         if is_more || is_empty || bracketed(text).is_none() {
@@ -87,6 +92,18 @@ impl Filter {
             word.eq_ignore_ascii_case("AND") && !std::mem::take(&mut is_in_between)
         })
     }
+}
+
+fn depth(text: &str) -> usize {
+    let depths = spanned(text).into_iter().scan(0_usize, |depth, (token, _)| {
+        match token {
+            Token::Symbol('(' | '[' | '{') => *depth += 1,
+            Token::Symbol(')' | ']' | '}') => *depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        Some(*depth)
+    });
+    depths.max().unwrap_or(0)
 }
 
 /// Whether the text has an alias, which would replace a column in the whole query, or repeats rows. A subquery may do both.
@@ -151,6 +168,13 @@ mod tests {
         ] {
             assert!(Filter::parse(bad).is_err(), "{bad}");
         }
+    }
+
+    #[test]
+    fn deep_brackets_are_refused_before_they_are_read() {
+        let nested = |depth| Filter::parse(&format!("{}a{}", "(".repeat(depth), ")".repeat(depth)));
+        assert!(nested(DEPTH_MAX).is_ok());
+        assert!(nested(20_000).unwrap_err().contains("100 levels"));
     }
 
     #[test]

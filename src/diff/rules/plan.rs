@@ -38,6 +38,8 @@ const ALLOWANCES: [(&str, f64); 3] = [("BFloat16", 1e-1), ("Float32", 1e-4), ("F
 pub(crate) struct Options {
     pub filter: Option<Filter>,
     pub ignored_columns: Vec<String>,
+    /// These tables of a database are left out.
+    pub skipped_tables: BTreeSet<String>,
     /// Rows are paired by these columns. If it is empty, the sorting keys decide.
     pub key: Vec<String>,
     pub without_final: bool,

@@ -56,7 +56,11 @@ impl<'a> Queries<'a> {
             self.floats().map_or("toFloat64(0)".to_owned(), |it| added("sumKahan", &it)),
         ];
         let unsure = self.plan.columns.iter().filter(|it| it.way == Way::Unsure);
-        columns.extend(unsure.map(|it| sum(&hash(["__our_row", &self.value(it).hashed]))));
+        let unsure = Vec::from_iter(unsure.map(|it| hash([self.value(it).hashed.as_str()])));
+        // The server expands `__our_row` wherever it stands, so all these columns share one use of it.
+        let each =
+            format!("arrayMap(__our_one -> cityHash64(__our_row, __our_one), [{}])", unsure.join(", "));
+        columns.extend((!unsure.is_empty()).then(|| words(&added("sumForEach", &each), unsure.len())));
         Select { columns, group_by: Some("__our_bucket"), ..self.selected() }
     }
 
@@ -209,13 +213,24 @@ impl<'a> Queries<'a> {
     /// Gives one number for all rounded columns of a row. Each has a factor of its own, between 1 and 2 and with a random sign.
     /// So the roundings of many rows cancel out, and two values that have changed places do not.
     fn floats(self) -> Option<String> {
-        let weighted = self.rounded().map(|(value, at)| {
-            let random = format!("cityHash64(__our_row, {at})");
-            format!("{value} * if({random} % 2 = 0, 1, -1) * (1 + {random} % 1000003 / 1000003)")
-        });
-        let sum = Vec::from_iter(weighted).join(" + ");
-        (!sum.is_empty()).then(|| format!("CAST({sum}, 'Float64')"))
+        let (values, positions): (Vec<_>, Vec<_>) = self.rounded().unzip();
+        // The server expands `__our_row` wherever it stands, so all these columns share one use of it.
+        (!values.is_empty()).then(|| {
+            format!(
+                "CAST(arraySum((__our_float, __our_random) -> __our_float * if(__our_random % 2 = 0, 1, -1) * (1 + __our_random % 1000003 / 1000003), \
+                 [{}], arrayMap(__our_at -> cityHash64(__our_row, __our_at), {positions:?})), 'Float64')",
+                values.join(", ")
+            )
+        })
     }
+}
+
+/// Gives one value whose bytes are those of this many numbers of an array, or zeros if that is empty.
+fn words(numbers: &str, count: usize) -> String {
+    format!(
+        r"toFixedString(arrayStringConcat(arrayMap(__our_word -> rightPad(reinterpretAsString(__our_word), 8, '\0'), {numbers})), {})",
+        8 * count
+    )
 }
 
 fn hash<'a>(arguments: impl IntoIterator<Item = &'a str>) -> String {

@@ -8,6 +8,7 @@ use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{from_first_bracket, outer_parts, split_arguments, unquoted};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::refreshable::Refreshable;
 use serde::Deserialize;
 
 /// A SELECT takes the messages out of a table with one of these engines.
@@ -116,6 +117,18 @@ impl Listed {
 
     pub(crate) fn is_materialized_view(&self) -> bool {
         self.engine.is_materialized_view()
+    }
+
+    pub(crate) fn refreshable(&self) -> Option<Refreshable> {
+        self.is_materialized_view().then(|| Refreshable::of(&self.create_table_query))?
+    }
+
+    /// Gives the table of this database whose rows each refresh of this view replaces. Without TO, that is the view itself.
+    pub(crate) fn replaced_table(&self, database: &str) -> Option<String> {
+        match self.refreshable().filter(|it| !it.appends)?.to {
+            Some(to) => (to.database == database).then_some(to.table),
+            None => Some(self.name.clone()),
+        }
     }
 }
 

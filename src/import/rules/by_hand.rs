@@ -2,7 +2,6 @@
 
 use super::object::Object;
 use super::schema::Schema;
-use crate::diff::inner_names;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Serialize;
@@ -21,7 +20,9 @@ impl Schema<'_> {
     pub(super) fn by_hand(&self, object: &Object, reason: &str) -> ByHand {
         let advice = match object.engine.as_str() {
             _ if object.has_secret() => ". Write the secret in place of [HIDDEN]",
-            "Distributed" => ". It names a cluster of the source, so write the new one in its place",
+            "Distributed" => {
+                ". It names another cluster than that of the source, which the new servers must have"
+            }
             _ => "",
         };
         ByHand {
@@ -31,12 +32,12 @@ impl Schema<'_> {
         }
     }
 
-    /// Gives none if the new table has rows already. A view without TO gets a table of its own, which can be replicated and rebuilt.
+    /// It is for a table that stores rows which cannot be published. Gives none if the new table has rows already.
     pub(super) fn carried_over(&self, object: &Object) -> Option<ByHand> {
         let (name, on_cluster) = (&object.name, &self.on_cluster);
         let qualified = |name: &str| format!("{}.{}", identifier(self.database), identifier(name));
         let source = self.address.table(self.old_database, name, &literal(self.user));
-        let columns = self.columns.iter().filter(|it| it.table == *name && it.is_stored());
+        let columns = self.columns.stored(name).into_iter();
         let columns = Vec::from_iter(columns.map(|it| identifier(&it.name))).join(", ");
         let of_file = if object.engine == "File" { ", engine_file_empty_if_not_exists = 1" } else { "" };
         let insert = |into: &str| {
@@ -50,24 +51,10 @@ impl Schema<'_> {
         let by_hand = |reason: &str, statements| {
             Some(ByHand { name: name.clone(), reason: reason.to_owned(), statements })
         };
-        let namesake = self.present.iter().find(|it| it.name == *name);
-        let present = namesake.map(|it| store_of(it, self.present));
-        if present.is_some_and(|it| it.stored_rows > 0) {
+        let namesake = self.namesake(name);
+        let present = namesake.map(|it| it.store(self.present));
+        if present.is_some_and(Object::has_rows) {
             return None;
-        }
-        let is_new_view = present.is_none() && object.is_materialized_view() && !object.is_refreshed();
-        if let Some(definition) = self.definition(store_of(object, self.objects)).filter(|_| is_new_view) {
-            let (table, select) = (format!("{name}_rows"), self.moved(&object.as_select));
-            let create = format!("CREATE TABLE {}{on_cluster} {definition}", qualified(&table));
-            let view = format!(
-                "CREATE MATERIALIZED VIEW {}{on_cluster} TO {} AS {select}",
-                qualified(name),
-                qualified(&table)
-            );
-            return by_hand(
-                "it is a view without TO. Run these on one server",
-                vec![create, insert(&table), view],
-            );
         }
         let mut statements = Vec::from_iter(present.is_none().then(|| self.statement(object)));
         if object.engine == "Set" {
@@ -85,7 +72,7 @@ impl Schema<'_> {
         statements.extend(views.iter().map(|it| format!("DETACH {it} PERMANENTLY")));
         statements.push(insert(name));
         statements.extend(views.iter().map(|it| format!("ATTACH {it}")));
-        let engine = &present.unwrap_or_else(|| store_of(object, self.objects)).engine;
+        let engine = &present.unwrap_or_else(|| object.store(self.objects)).engine;
         let reason = match engine.is_replicated() || engine == "KeeperMap" {
             true => "its rows are not copied. Run the INSERT on one server",
             false => "its rows are not copied, and it is not replicated. Run the INSERT on each replica",
@@ -98,13 +85,4 @@ impl Schema<'_> {
         };
         by_hand(&format!("{reason}{advice}"), statements)
     }
-}
-
-/// Gives the table that has the rows of a materialized view, and any other object itself.
-fn store_of<'a>(object: &'a Object, all: &'a [Object]) -> &'a Object {
-    let names = match object.leads_to() {
-        Some((to, _)) => vec![to.table],
-        None => inner_names(&object.name, &object.uuid).into(),
-    };
-    all.iter().find(|it| names.contains(&it.name)).unwrap_or(object)
 }

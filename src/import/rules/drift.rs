@@ -1,10 +1,17 @@
 //! Finds what the new cluster defines otherwise than the source, as after a migration between two runs. The copied rows do not show it.
 
-use super::fit::Column;
+use super::fit::{Column, Columns, further_elements};
+use super::mention::on_cluster;
+use super::names;
 use super::object::Object;
-use super::schema::{Schema, Scope};
+use super::plan::Scope;
+use super::risk::Risk;
+use super::schema::Schema;
+use publication_protocol::rebuild::candidate::redesign::deduplication::{ServerWindows, Windows};
 use publication_protocol::sql::engine::EngineName;
+use publication_protocol::sql::lexer::outer_parts;
 use publication_protocol::sql::quoting::{identifier, literal};
+use std::collections::BTreeSet;
 
 /// Two statements whose texts differ. Versions of ClickHouse print brackets differently, so the new server must print both to compare them.
 #[derive(Debug)]
@@ -15,16 +22,24 @@ pub(in crate::import) struct Drift {
     pub message: String,
 }
 
+/// The new table would drop other repeated inserts than the source does.
+pub(in crate::import) struct OtherWindow {
+    /// It follows the table's name in an ALTER that gives it the source's window.
+    pub alteration: String,
+    /// It is set if the new table states its window, which the import then leaves alone.
+    pub risk: Option<Risk>,
+}
+
 impl Schema<'_> {
     /// Gives a refusal if the new cluster has this view, dictionary or table without rows with another definition.
     pub(super) fn redefined(&self, object: &Object) -> Option<Drift> {
         let (name, database) = (&object.name, self.database);
-        let present = self.present.iter().find(|it| it.name == *name)?;
+        let present = self.namesake(name)?;
         let message = format!(
             "{database}.{name} is defined otherwise than on the source. Drop it on the new cluster, and the import creates it. \
              Or keep it with --skip {name}"
         );
-        self.drift(&meaning(object), meaning(present), message)
+        self.drift(&meaning(object), on_cluster(&meaning(present), &self.new_clusters, self.cluster), message)
     }
 
     /// Gives a refusal for each materialized view that would feed an imported table only on the new cluster.
@@ -46,28 +61,96 @@ impl Schema<'_> {
     }
 
     /// Gives a refusal for each column that the source fills otherwise. `new` are the columns of the new database.
-    pub(in crate::import) fn other_defaults(&self, table: &str, new: &[Column]) -> Vec<Drift> {
-        let select = |Column { default_kind, default_expression, .. }: &Column| {
-            format!("SELECT {}, {default_expression}", literal(default_kind))
+    pub(in crate::import) fn other_defaults(&self, object: &Object, new: &Columns) -> Vec<Drift> {
+        let Some(present) = self.namesake(&object.name).map(|it| it.store(self.present)) else {
+            return Vec::new();
+        };
+        let select = |Column { default_kind, default_expression, data_type, .. }: &Column| {
+            let expression = if default_expression.is_empty() { "NULL" } else { default_expression };
+            // The types of stored columns are compared with the rest of the table.
+            let data_type =
+                if ["ALIAS", "EPHEMERAL"].contains(&default_kind.as_str()) { data_type.as_str() } else { "" };
+            format!("SELECT {}, {}, {expression}", literal(default_kind), literal(data_type))
         };
         let drift = |own: &Column| {
-            let (name, database) = (&own.name, self.database);
-            let namesake = new.iter().find(|it| it.table == table && it.name == *name)?;
-            let clause = match own.default_kind.as_str() {
-                "" => format!("REMOVE {}", namesake.default_kind),
-                kind => format!("{kind} {}", self.moved(&own.default_expression)),
+            let (name, table) = (identifier(&own.name), &object.name);
+            let namesake = new.of(&present.name).iter().find(|it| it.name == own.name);
+            let declared = format!(
+                "{name} {} {} {}",
+                own.data_type,
+                own.default_kind,
+                self.moved(&own.default_expression)
+            );
+            let (what, command) = match namesake {
+                None if own.is_stored() => return None,
+                None => (
+                    "is missing on the new cluster, so queries that name it would fail",
+                    format!("ADD COLUMN {declared}"),
+                ),
+                Some(namesake) => (
+                    "has another default than on the source, so later rows would get other values",
+                    match own.default_kind.as_str() {
+                        "" => format!("MODIFY COLUMN {name} REMOVE {}", namesake.default_kind),
+                        _ => format!("MODIFY COLUMN {declared}"),
+                    },
+                ),
             };
             let message = format!(
-                "{table}.{name} has another default than on the source, so later rows would get other values. Give it the source's with \
-                 this statement, or pass --accept ChangedColumns:\n  ALTER TABLE {}.{}{} MODIFY COLUMN {} {clause}",
-                identifier(database),
-                identifier(table),
-                self.on_cluster,
-                identifier(name)
+                "{table}.{} {what}. Give it the source's definition with this statement, or pass --accept ChangedColumns:\n  {}",
+                own.name,
+                self.alter(&present.name, &command)
             );
-            self.drift(&select(own), select(namesake), message)
+            self.drift(&select(own), namesake.map_or_else(|| "SELECT 0".to_owned(), select), message)
         };
-        self.columns.iter().filter(|it| it.table == table).filter_map(drift).collect()
+        self.columns.of(&object.store(self.objects).name).iter().filter_map(drift).collect()
+    }
+
+    pub(in crate::import) fn alter(&self, table: &str, command: &str) -> String {
+        format!(
+            "ALTER TABLE {}.{}{} {command}",
+            identifier(self.database),
+            identifier(table),
+            self.on_cluster
+        )
+    }
+
+    /// Gives a warning for each index, projection or constraint that only one side has in this form. None changes a stored row.
+    pub(in crate::import) fn other_elements(&self, object: &Object) -> Vec<Drift> {
+        let Some(present) = self.namesake(&object.name) else { return Vec::new() };
+        let [old, new] = [object.store(self.objects), present.store(self.present)].map(further_elements);
+        let label = |element: &str| outer_parts(element).get(1).map(|name| element[..name.end].to_owned());
+        let labels = BTreeSet::from_iter(old.iter().chain(&new).filter_map(|it| label(it)));
+        let drift = |name: String| {
+            let [old, new] = [&old, &new].map(|all| all.iter().find(|it| label(it).as_ref() == Some(&name)));
+            let what = match (old, new) {
+                (Some(_), Some(_)) => "is defined otherwise on the new cluster",
+                (Some(_), None) => "is only on the source",
+                (None, _) => "is only on the new cluster",
+            };
+            let [old, new] = [old, new]
+                .map(|it| format!("CREATE TABLE t (a UInt8, {})", it.map_or("b UInt8", String::as_str)));
+            self.drift(&old, new, format!("the {name} of {} {what}, and stays so", object.name))
+        };
+        labels.into_iter().filter_map(drift).collect()
+    }
+
+    /// `present` is the table that has the object's rows on the new cluster, whose servers have these defaults.
+    pub(in crate::import) fn other_window(
+        &self,
+        object: &Object,
+        present: &Object,
+        defaults: &ServerWindows,
+    ) -> Option<OtherWindow> {
+        let [old, new] = [object.store(self.objects), present].map(|it| Windows::of_engine(&it.engine_full));
+        let is_on = old.is_on_for_inserts(&self.windows);
+        (is_on != new.is_on_for_inserts(defaults)).then(|| OtherWindow {
+            alteration: format!("MODIFY SETTING {}", new.settings_like(&old, &self.windows)),
+            risk: (new.is_stated() && !names::is_created(&present.uuid)).then_some(if is_on {
+                Risk::RepeatedInserts
+            } else {
+                Risk::Deduplication
+            }),
+        })
     }
 
     fn drift(&self, source: &str, new: String, message: String) -> Option<Drift> {
@@ -76,16 +159,16 @@ impl Schema<'_> {
     }
 }
 
-/// Gives a statement to compare. Of a view it has only the query and the TO table, because the server derives the columns and the definer.
+/// Gives a statement to compare. Of a view it has only the query, the TO table and the kind of refresh, because the server derives the columns and the definer.
 fn meaning(object: &Object) -> String {
-    match object.leads_to() {
-        _ if !object.engine.is_view() => object.create_table_query.clone(),
-        Some((to, _)) => format!(
-            "CREATE VIEW {}.{} AS {}",
-            identifier(&to.database),
-            identifier(&to.table),
-            object.as_select
-        ),
-        None => object.as_select.clone(),
+    if !object.engine.is_view() {
+        return object.create_table_query.clone();
     }
+    let to = object.leads_to().map(|(to, _)| format!("{}.{}", to.database, to.table)).unwrap_or_default();
+    let refresh = object.refreshable().map(|it| if it.appends { " appends" } else { " replaces" });
+    format!(
+        "CREATE VIEW {} AS {}",
+        identifier(&format!("to {to}{}", refresh.unwrap_or_default())),
+        object.as_select
+    )
 }

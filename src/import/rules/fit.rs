@@ -4,10 +4,11 @@ use super::object::Object;
 use super::ttl::Ttl;
 use crate::diff::elements;
 use publication_protocol::sql::data_type::Type;
+use publication_protocol::sql::lexer::{from_first_bracket, split_arguments};
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::sql::shape::Shape;
 use serde::Deserialize;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// A row of `system.columns`.
 #[derive(Debug, Clone, Deserialize)]
@@ -42,6 +43,20 @@ impl Column {
     }
 }
 
+/// The columns of a database, by their tables.
+#[derive(Debug, Default)]
+pub(in crate::import) struct Columns(pub BTreeMap<String, Vec<Column>>);
+
+impl Columns {
+    pub(in crate::import) fn of(&self, table: &str) -> &[Column] {
+        self.0.get(table).map_or(&[], Vec::as_slice)
+    }
+
+    pub(in crate::import) fn stored(&self, table: &str) -> Vec<&Column> {
+        self.of(table).iter().filter(|it| it.is_stored()).collect()
+    }
+}
+
 /// Gives what only the source has after `-`, and what only the new table has after `+`. Further columns are no difference.
 pub(in crate::import) fn differences(
     source: (&Object, &[&Column]),
@@ -49,7 +64,13 @@ pub(in crate::import) fn differences(
 ) -> Vec<String> {
     let shared =
         Vec::from_iter(new.1.iter().copied().filter(|it| source.1.iter().any(|own| own.name == it.name)));
-    let (old, new) = (lines(source.0, source.1), lines(new.0, &shared));
+    let (mut old, mut new) = (lines(source.0, source.1), lines(new.0, &shared));
+    if source.0.is_log() {
+        // Its rows fit any plain MergeTree with one partition.
+        old.truncate(source.1.len());
+        old.push("ENGINE = MergeTree".to_owned());
+        new.retain(|line| !["ORDER BY", "PRIMARY KEY", "SAMPLE BY"].iter().any(|it| line.starts_with(it)));
+    }
     let only = |sign: char, own: &[String], other: &[String]| {
         Vec::from_iter(own.iter().filter(|it| !other.contains(it)).map(|it| format!("{sign} {it}")))
     };
@@ -65,16 +86,20 @@ pub(in crate::import) fn lookups<'a>(
 ) -> Vec<(&'a Column, &'a Object)> {
     let mut found = Vec::new();
     for column in new.1.iter().filter(|it| source.iter().all(|own| own.name != it.name)) {
-        let (mut waiting, mut seen) =
-            (new.0.named_in(&column.default_expression, database, all), BTreeSet::new());
-        while let Some(object) = waiting.pop() {
-            if seen.insert(&object.name) {
-                found.push((*column, object));
-                waiting.extend(object.needs(database, all));
-            }
+        for object in new.0.named_in(&column.default_expression, database, all) {
+            found.extend(
+                object.needs_in_the_end(database, all).into_iter().chain([object]).map(|it| (*column, it)),
+            );
         }
     }
     found
+}
+
+/// Gives the indexes, projections and constraints of a table, as the server prints them.
+pub(in crate::import) fn further_elements(table: &Object) -> Vec<String> {
+    let (elements, _) =
+        from_first_bracket(&table.create_table_query).and_then(split_arguments).unwrap_or_default();
+    elements.into_iter().filter(|it| !it.starts_with('`')).collect()
 }
 
 /// Gives all that decides which rows a table keeps. Codecs, indexes, settings and moves between disks do not.

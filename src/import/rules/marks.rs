@@ -59,6 +59,20 @@ impl Marks {
         (mark.parts, mark.may_get_late_blocks) = (parts, may_get_late_blocks);
     }
 
+    /// Gives the marks of a table without parts, as if its rows were one part.
+    pub(in crate::import) fn whole(rows: u64, checksum: u64) -> Self {
+        let part =
+            Part { first_block: 0, last_block: rows.cast_signed(), level: 0, mutation: 0, checksum, rows };
+        let mut marks = Self::default();
+        marks.add("all", vec![part], false);
+        marks
+    }
+
+    /// Gives the partitions that have rows.
+    pub(in crate::import) fn ids(&self) -> impl Iterator<Item = &String> {
+        self.0.iter().filter(|(_, mark)| mark.rows() > 0).map(|(id, _)| id)
+    }
+
     pub(in crate::import) fn of(&self, id: &str) -> Mark {
         self.0.get(id).cloned().unwrap_or_default()
     }
@@ -67,15 +81,11 @@ impl Marks {
         self.0.values().map(Mark::rows).sum()
     }
 
-    pub(in crate::import) fn partitions(&self) -> usize {
-        self.0.values().filter(|it| it.rows() > 0).count()
-    }
-
-    /// Gives a text that every insert, mutation and UPDATE changes, and that a merge leaves alone.
+    /// Gives a text that every insert, mutation and UPDATE changes, and that a merge leaves alone. Publications store its digest.
     pub(in crate::import) fn last_writes(&self) -> String {
         String::from_iter(self.0.iter().filter(|(_, mark)| mark.rows() > 0).map(|(id, mark)| {
             let blocks = mark.parts.iter().map(|it| it.last_block.max(it.mutation.cast_signed()));
-            format!("{id}:{:?}({});", blocks.max(), Self(mark.patches.clone()).last_writes())
+            format!("{id}:Some({})({});", blocks.max().unwrap_or(0), Self(mark.patches.clone()).last_writes())
         }))
     }
 }
@@ -89,7 +99,7 @@ impl Mark {
         self.parts.len() > 1
     }
 
-    /// `keeps_rows` says that no merge of this table changes the number of its rows.
+    /// `keeps_rows` says that its engine combines no rows, so only a TTL or DEDUPLICATE can make a merge lose some.
     pub(in crate::import) fn change_since(&self, before: &Self, keeps_rows: bool) -> Change {
         let unpatched = Self::default();
         let patched = self
@@ -158,6 +168,13 @@ mod tests {
         ] {
             assert_eq!(mark(now, false).change_since(&mark(before, false), false), expected, "{now}");
         }
+    }
+
+    #[test]
+    fn the_text_of_the_last_writes_never_changes() {
+        let marks =
+            Marks(BTreeMap::from([("202601".to_owned(), mark("1_3_1_4_99_20 p0_0_0_5_44_1", false))]));
+        assert_eq!(marks.last_writes(), "202601:Some(4)(patch-f00d-202601:Some(5)(););");
     }
 
     #[test]

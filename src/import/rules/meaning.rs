@@ -40,7 +40,7 @@ impl Schema<'_> {
                 .map(|part| format!("the {part} of {name}"));
         }
         let columns_of = |table: &Object| {
-            let columns = self.columns.iter().filter(|it| it.table == table.name);
+            let columns = self.columns.of(&table.name).iter();
             Zones::of(columns.map(|it| (it.name.as_str(), it.data_type.as_str())))
         };
         let query = object.dictionary_query().unwrap_or_else(|| object.as_select.clone());

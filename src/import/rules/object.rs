@@ -1,16 +1,19 @@
 //! A table, view or dictionary of a database: what an import does with it, and which others it needs.
 
-use super::mention::mentions;
-use crate::diff::{Listed, Storage, has_outer, split};
-use publication_protocol::sql::engine::Engine;
-use publication_protocol::sql::lexer::{Token, has_name, outer_parts, spanned};
+use super::mention::{CLUSTER_FUNCTIONS, clusters, mentions, tables_read};
+use crate::diff::{Listed, Storage, has_outer, inner_names, split};
+use publication_protocol::sql::engine::{Engine, EngineName};
+use publication_protocol::sql::lexer::{Token, outer_parts, spanned};
+use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::walk::parenthesised;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
-/// These engines store nothing, and reach only tables of their own server.
-const PASSIVE: [&str; 6] = ["View", "MaterializedView", "Null", "Merge", "Buffer", "Dictionary"];
+/// These engines store nothing, and reach only tables of a cluster.
+const PASSIVE: [&str; 7] =
+    ["View", "MaterializedView", "Null", "Merge", "Buffer", "Dictionary", "Distributed"];
+const LOGS: [&str; 3] = ["Log", "TinyLog", "StripeLog"];
 /// These table functions reach nothing outside of the server.
 const LOCAL_FUNCTIONS: [&str; 14] = [
     "numbers",
@@ -64,13 +67,22 @@ impl Deref for Object {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::import) enum Kind {
-    MergeTree,
+    /// Its rows, or those of its inner table, are copied.
+    Copied,
     /// It stores rows, or may, and they are not copied.
     Stored,
-    /// It is created empty, and does nothing by itself.
+    /// It is created empty.
     Passive,
     /// It is never created, for this reason.
     Active(&'static str),
+}
+
+/// What decides whether a definition stays inside its cluster.
+#[derive(Debug, Default)]
+pub(in crate::import) struct Surroundings {
+    pub table_functions: BTreeSet<String>,
+    /// These names, as definitions write them, stand for the cluster that has the database.
+    pub own_clusters: BTreeSet<String>,
 }
 
 impl Object {
@@ -92,42 +104,90 @@ impl Object {
         Self { listed, is_detached: true, ..Self::default() }
     }
 
-    /// `all` is its database, and `table_functions` are those that its server has.
-    pub(in crate::import) fn kind(&self, all: &[Self], table_functions: &BTreeSet<String>) -> Kind {
-        let tokens = self.tokens();
-        let is_outside = |pair: &[Token]| {
-            matches!(pair, [Token::Word(name), Token::Symbol('(')]
-                if table_functions.contains(name) && !LOCAL_FUNCTIONS.contains(&name.as_str()))
-        };
-        let has_inner_table = self.is_materialized_view() && self.leads_to().is_none();
-        let feeds = |it: &Self| {
-            it.readers.contains(&self.name) || (it.is_detached && has_name(&self.as_select, &it.name))
-        };
-        match Storage::of(&self.engine) {
-            Storage::MergeTree => Kind::MergeTree,
-            Storage::OtherEngine | Storage::Keeper => Kind::Stored,
+    /// `all` is its database.
+    pub(in crate::import) fn kind(&self, all: &[Self], surroundings: &Surroundings) -> Kind {
+        let store = self.store(all);
+        let is_replaced = self.refreshable().is_some_and(|it| !it.appends);
+        let lacks_inner_table = self.has_inner_table() && store.name == self.name;
+        match Storage::of(&store.engine) {
             Storage::Queue => Kind::Active("it would start to consume its queue"),
-            _ if has_inner_table && (!self.is_refreshed() || self.header_has("APPEND")) => Kind::Stored,
-            _ if self.is_refreshed() => Kind::Active("it would start to refresh"),
-            _ if self.has_secret() => Kind::Active("its definition has a secret, which the source hides"),
-            _ if !PASSIVE.contains(&self.engine.as_str())
-                || tokens.windows(2).any(is_outside)
-                || self.reads_outside(&tokens) =>
-            {
-                Kind::Active("it points outside of its server")
-            }
-            _ if tokens
-                .windows(2)
-                .any(|it| it[0] == Token::Symbol('(') && it[1] == Token::Word("REGEXP".to_owned())) =>
-            {
-                Kind::Active("it finds its databases by a pattern")
-            }
-            _ if self.is_detached => Kind::Active("it is detached on the source"),
-            _ if self.is_materialized_view() && !all.iter().any(feeds) => {
-                Kind::Active("the table that feeds it is not in this database")
-            }
-            _ => Kind::Passive,
+            _ if !is_replaced && (store.is_merge_tree() || store.is_log()) => Kind::Copied,
+            storage if !is_replaced && (storage.has_rows() || lacks_inner_table) => Kind::Stored,
+            _ => self.obstacle(surroundings).map_or(Kind::Passive, Kind::Active),
         }
+    }
+
+    /// Says why this view, dictionary or table without rows is never created.
+    pub(super) fn obstacle(&self, surroundings: &Surroundings) -> Option<&'static str> {
+        let tokens = self.tokens();
+        let is_outside = |call: &[Token]| match call {
+            [Token::Word(name), Token::Symbol('('), first] if CLUSTER_FUNCTIONS.contains(&name.as_str()) => {
+                !matches!(first, Token::Word(it) | Token::Quoted(it) | Token::Text(it) if surroundings.own_clusters.contains(it))
+            }
+            [Token::Word(name), Token::Symbol('('), _] => {
+                surroundings.table_functions.contains(name) && !LOCAL_FUNCTIONS.contains(&name.as_str())
+            }
+            _ => false,
+        };
+        let spans_other_cluster = self.engine.is_distributed()
+            && !clusters(&self.engine_full)
+                .first()
+                .is_some_and(|(name, _)| surroundings.own_clusters.contains(name));
+        let has_pattern = |pair: &[Token]| pair == [Token::Symbol('('), Token::Word("REGEXP".to_owned())];
+        if self.has_secret() {
+            Some("its definition has a secret, which the source hides")
+        } else if self.is_detached {
+            Some("it is detached on the source")
+        } else if !PASSIVE.contains(&self.engine.as_str())
+            || spans_other_cluster
+            || tokens.windows(3).any(is_outside)
+            || self.reads_outside(&tokens)
+        {
+            Some("it points outside of its cluster")
+        } else {
+            tokens.windows(2).any(has_pattern).then_some("it finds its databases by a pattern")
+        }
+    }
+
+    pub(in crate::import) fn has_inner_table(&self) -> bool {
+        self.is_materialized_view() && self.leads_to().is_none()
+    }
+
+    /// Gives the inner table of a view without TO, and any other object itself. `all` is its database on the same server.
+    pub(in crate::import) fn store<'a>(&'a self, all: &'a [Self]) -> &'a Self {
+        if !self.is_materialized_view() {
+            return self;
+        }
+        let names = inner_names(&self.name, &self.uuid);
+        all.iter().find(|it| names.contains(&it.name)).unwrap_or(self)
+    }
+
+    /// Whether `diff` compares it with the rest of its database, which is `all`.
+    pub(in crate::import) fn is_compared(&self, all: &[Self]) -> bool {
+        !self.is_internal() && !self.is_detached && Storage::of(&self.store(all).engine).has_rows()
+    }
+
+    /// A refresh fills a temporary inner table.
+    pub(in crate::import) fn is_internal(&self) -> bool {
+        self.is_ours
+            || self.name.starts_with(".inner")
+            || self.name.starts_with(".tmp")
+            || self.is_beside_target
+    }
+
+    /// A TinyLog table does not count its rows.
+    pub(in crate::import) fn has_rows(&self) -> bool {
+        self.stored_rows > 0 || (self.is_log() && self.stored_bytes > 0)
+    }
+
+    pub(in crate::import) fn is_log(&self) -> bool {
+        LOGS.contains(&self.engine.as_str())
+    }
+
+    /// Gives the tables that a view reads or writes, in any database.
+    pub(in crate::import) fn tables_used(&self) -> Vec<TableName> {
+        let written = self.leads_to().filter(|_| self.is_materialized_view()).map(|(name, _)| name);
+        tables_read(&self.as_select).into_iter().chain(written).collect()
     }
 
     /// Gives the tokens of its definition, and after them those of a dictionary's query.
@@ -143,11 +203,9 @@ impl Object {
         })
     }
 
-    /// Whether both are one object with one definition. A setting, such as the one that stops inserts, is no difference.
-    pub(in crate::import) fn is_like(&self, other: &Self) -> bool {
-        let [own, other] = [self, other]
-            .map(|it| (&it.uuid, split(&it.create_table_query, |word| word == "SETTINGS")[0].trim_end()));
-        own == other
+    /// Gives its definition without the settings, of which one may be changed to stop inserts.
+    pub(in crate::import) fn without_settings(&self) -> &str {
+        split(&self.create_table_query, |word| word == "SETTINGS")[0].trim_end()
     }
 
     pub(in crate::import) fn is_merge_tree(&self) -> bool {
@@ -163,15 +221,12 @@ impl Object {
     }
 
     pub(in crate::import) fn is_refreshed(&self) -> bool {
-        self.is_materialized_view() && self.header_has("REFRESH")
+        self.refreshable().is_some()
     }
 
-    /// Whether the keyword stands between a view's name and its columns.
-    fn header_has(&self, keyword: &str) -> bool {
-        let create = &self.create_table_query;
-        let tokens = spanned(create).into_iter().take_while(|(token, _)| *token != Token::Symbol('('));
-        let tokens = Vec::from_iter(tokens.map(|(_, at)| &create[at]));
-        tokens.windows(3).any(|it| it[1] == keyword && it[0] != "." && it[2] != ".")
+    /// Whether it is a refreshable view that adds to its table.
+    pub(in crate::import) fn appends(&self) -> bool {
+        self.refreshable().is_some_and(|it| it.appends)
     }
 
     /// Whether it is a dictionary whose source is anything but a table of its own server.
@@ -193,12 +248,24 @@ impl Object {
 
     /// Whether it has its keys as arguments of the engine, as in `MergeTree(day, id, 8192)`.
     pub(in crate::import) fn has_deprecated_syntax(&self) -> bool {
-        !has_outer(&self.engine_full, &["ORDER", "PRIMARY"])
+        self.is_merge_tree() && !has_outer(&self.engine_full, &["ORDER", "PRIMARY"])
     }
 
     /// Gives the other objects of its database that its definition names.
     pub(in crate::import) fn needs<'a>(&self, database: &str, all: &'a [Self]) -> Vec<&'a Self> {
         self.named_in(&self.create_table_query, database, all)
+    }
+
+    /// Gives all that it needs, also through other objects.
+    pub(in crate::import) fn needs_in_the_end<'a>(&self, database: &str, all: &'a [Self]) -> Vec<&'a Self> {
+        let (mut waiting, mut found) = (self.needs(database, all), Vec::<&Self>::new());
+        while let Some(object) = waiting.pop() {
+            if found.iter().all(|it| it.name != object.name) {
+                found.push(object);
+                waiting.extend(object.needs(database, all));
+            }
+        }
+        found
     }
 
     /// Gives the other objects of its database that a part of its definition names.
@@ -230,15 +297,17 @@ pub(super) mod tests {
 
     #[test]
     fn an_unknown_engine_may_store_rows() {
-        let kind = |engine| object("t", engine, "").kind(&[], &BTreeSet::new());
+        let kind = |engine| object("t", engine, "").kind(&[], &Surroundings::default());
         assert_eq!(["TimeSeries", "IcebergLocal", "OfTheFuture"].map(kind), [Kind::Stored; 3]);
         assert!(matches!(kind("IcebergS3"), Kind::Active(_)));
     }
 
     #[test]
-    fn nothing_that_works_by_itself_or_points_outside_is_passive() {
-        let all = [Object { readers: vec!["v".to_owned()], ..Object::default() }];
-        let functions = BTreeSet::from(["url", "numbers"].map(str::to_owned));
+    fn nothing_that_points_outside_is_passive() {
+        let surroundings = Surroundings {
+            table_functions: BTreeSet::from(["url", "numbers", "cluster"].map(str::to_owned)),
+            own_clusters: BTreeSet::from(["{cluster}".to_owned()]),
+        };
         let dictionary = |source: &str| {
             format!("CREATE DICTIONARY d.v (`source` UInt8) PRIMARY KEY id SOURCE({source}) LAYOUT(FLAT())")
         };
@@ -246,15 +315,12 @@ pub(super) mod tests {
             ("View", "CREATE VIEW d.v (`url` String) AS SELECT url FROM numbers(1)".to_owned(), true),
             ("View", "CREATE VIEW d.v (`a` String) AS SELECT a FROM d.t, url('http://x')".to_owned(), false),
             (
-                "MaterializedView",
-                "CREATE MATERIALIZED VIEW d.v TO d.REFRESH (`a` String) AS SELECT 1".to_owned(),
+                "View",
+                "CREATE VIEW d.v (`a` String) AS SELECT a FROM cluster('{cluster}', d.t)".to_owned(),
                 true,
             ),
-            (
-                "MaterializedView",
-                "CREATE MATERIALIZED VIEW d.v REFRESH EVERY 1 DAY TO d.t (`a` String) AS SELECT 1".to_owned(),
-                false,
-            ),
+            ("View", "CREATE VIEW d.v (`a` String) AS SELECT a FROM cluster(other, d.t)".to_owned(), false),
+            ("Distributed('{cluster}', 'd', 't')", String::new(), true),
             ("Dictionary", dictionary("CLICKHOUSE(TABLE 'host' DB 'd')"), true),
             ("Dictionary", dictionary("CLICKHOUSE(HOST 'old' TABLE 't')"), false),
             ("Dictionary", dictionary("CLICKHOUSE(TABLE 't' USER 'u' PASSWORD '[HIDDEN]')"), false),
@@ -264,7 +330,7 @@ pub(super) mod tests {
             ("Distributed('old', 'd', 't')", String::new(), false),
         ] {
             assert_eq!(
-                object("v", engine, &create).kind(&all, &functions) == Kind::Passive,
+                object("v", engine, &create).kind(&[], &surroundings) == Kind::Passive,
                 is_passive,
                 "{create}"
             );

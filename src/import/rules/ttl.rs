@@ -35,7 +35,7 @@ impl Ttl {
     }
 
     /// Gives the condition for the rows that are past their deadline, and still have something to lose. A deadline of 0 means never.
-    pub(in crate::import) fn is_due(&self, columns: &[&Column]) -> String {
+    pub(in crate::import) fn is_due(&self, columns: &[Column]) -> String {
         let column = columns.iter().find(|it| Some(&it.name) == self.column.as_ref());
         let has_value = column.map(|Column { name, data_type, default_expression, .. }| {
             let data_type = literal(data_type);

@@ -3,24 +3,39 @@
 use super::object::Object;
 use crate::diff::Storage;
 use publication_protocol::sql::engine::EngineName;
-use publication_protocol::sql::lexer::has_name;
+use publication_protocol::sql::lexer::{Token, spanned};
 use serde::Deserialize;
 use std::collections::BTreeSet;
+
+/// Any other OPTIMIZE is only a merge.
+const CHANGING: [&str; 2] = ["DEDUPLICATE", "CLEANUP"];
 
 /// A statement that may change rows, from `system.processes`. Its text is never shown, because it may have values.
 #[derive(Deserialize)]
 pub(in crate::import) struct Statement {
     pub query_id: String,
+    query_kind: String,
     current_database: String,
     text: String,
 }
 
 impl Statement {
-    pub(in crate::import) const SELECT: &str = "SELECT query_id, current_database, toValidUTF8(substring(query, 1, 4096)) AS text \
-        FROM system.processes WHERE query_kind IN ('Insert', 'AsyncInsertFlush', 'Alter', 'Delete', 'Update', 'Drop', 'Rename', 'Restore')";
+    pub(in crate::import) const SELECT: &str = "SELECT query_id, query_kind, current_database, toValidUTF8(substring(query, 1, 4096)) AS text \
+        FROM system.processes WHERE query_kind IN ('Insert', 'AsyncInsertFlush', 'Alter', 'Delete', 'Update', 'Drop', 'Rename', 'Restore', 'Create', 'Optimize')";
 
-    pub(in crate::import) fn names(&self, database: &str, table: &str) -> bool {
-        has_name(&self.text, table) && (self.current_database == database || has_name(&self.text, database))
+    /// Gives those of these tables that it may write to.
+    pub(in crate::import) fn written(&self, database: &str, tables: &BTreeSet<&String>) -> Vec<String> {
+        let words =
+            BTreeSet::from_iter(spanned(&self.text).into_iter().filter_map(|(token, _)| match token {
+                Token::Word(word) | Token::Quoted(word) => Some(word),
+                _ => None,
+            }));
+        let is_merge = self.query_kind == "Optimize"
+            && !words.iter().any(|word| CHANGING.iter().any(|it| it.eq_ignore_ascii_case(word)));
+        if is_merge || (self.current_database != database && !words.contains(database)) {
+            return Vec::new();
+        }
+        words.into_iter().filter(|word| tables.contains(word)).collect()
     }
 }
 
@@ -37,6 +52,8 @@ pub(in crate::import) fn inlets<'a>(
             |object: &mut &Object| destination(object, database).iter().chain(&object.readers).any(is_inlet);
         let further = Vec::from_iter(others.extract_if(.., passes_on));
         if further.is_empty() {
+            let views = inlets.iter().filter(|it| it.has_inner_table());
+            inlets.extend(Vec::from_iter(views.map(|it| it.store(all))));
             return inlets;
         }
         inlets.extend(further);
@@ -57,9 +74,9 @@ pub(in crate::import) fn how_to_stop(inlet: &Object) -> Option<String> {
     if Storage::of(&inlet.engine) == Storage::Queue {
         return Some(format!("{name} consumes a queue. Stop it with DETACH TABLE on every replica"));
     }
-    inlet
-        .is_refreshed()
-        .then(|| format!("{name} is a refreshable view. Stop it with SYSTEM STOP VIEW on every replica"))
+    inlet.is_refreshed().then(|| {
+        format!("{name} is a refreshable view. Stop it with SYSTEM STOP VIEWS, which a restart undoes, on each server of the source")
+    })
 }
 
 #[cfg(test)]

@@ -143,6 +143,10 @@ async fn old_backup(s: &mut Stage) -> Result<()> {
     expect("outcome of the first", &text(&done["status"]["outcome"]), &"Succeeded")?;
 
     s.finish_by_hand().await?;
+    // The runbook also asks for this, and the first publication has retained a table.
+    for table in s.tables_of(0).await?.into_keys().filter(|name| name.contains("__retired_")) {
+        s.on_first(&format!("RENAME TABLE {{db}}.{table} TO {{db}}.kept ON CLUSTER main")).await?;
+    }
     s.run_sh("accept-loss", &[("ROOT", &root)]).await?;
     // A record counts as lost after 30 s (C-13), and looks are 16 s apart by then.
     let ended = s.env.wait_outcome(SPACE, &s.name(), "Failed", SOON * 2).await?;

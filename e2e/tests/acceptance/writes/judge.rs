@@ -23,6 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const RACES_BY_DEFAULT: u64 = 12;
+/// Each withdrawn publication of partitions leaves a fenced name, and after eight the next waits until the operator has cleared them.
+const FENCES_CLEAR: Duration = Duration::from_secs(900);
 /// The writers' ids begin here in the partition that is replaced, and 1000 higher in the other.
 const FIRST_ID: u64 = 100;
 /// Each is a table, and what follows it in the INSERT.
@@ -187,8 +189,8 @@ async fn run(s: &mut Stage, race: &Race, past: &mut Past) -> Result<()> {
         ["Succeeded", "Failed"].contains(&text(&object["status"]["outcome"])).then(|| object.clone())
     };
     tokio::select! {
-        reached = held.reached(1, SOON) => reached?,
-        ended = s.env.wait_for(kind, SPACE, &orders.name, SOON, "an end", has_ended) => drop(ended?),
+        reached = held.reached(1, FENCES_CLEAR) => reached?,
+        ended = s.env.wait_for(kind, SPACE, &orders.name, FENCES_CLEAR, "an end", has_ended) => drop(ended?),
     }
     let writes = Vec::from_iter(
         race.inserts

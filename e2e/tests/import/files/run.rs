@@ -41,6 +41,8 @@ pub struct Run {
     never: Vec<String>,
     /// These tables are not compared afterwards.
     unequal: Vec<String>,
+    /// The `diff` that the run prints must exit with 0.
+    diff: bool,
 }
 
 #[derive(Deserialize)]
@@ -98,11 +100,14 @@ impl Run {
         if !self.refuses.is_empty() || self.run.contains("--dry-run") {
             outcome.require(player.stage.new.inventory().await? == before, "no change on the new cluster")?;
         }
+        if self.diff {
+            outcome.passes_its_diff(player.stage).await?;
+        }
         let words = words(&self.run);
         if outcome.exit == Some(0) && words.contains(&"--finish") && words[1] == player.stage.old.database {
             let skipped = words.windows(2).filter(|pair| pair[0] == "--skip").map(|pair| pair[1].to_owned());
             let left_out = Vec::from_iter(skipped.chain(self.unequal));
-            let left = "SHOW TABLES WHERE position(name, '__pub_') > 0";
+            let left = "SHOW TABLES WHERE match(name, '__pub_|__part_')";
             let left = player.stage.new.sql(0, left).await?;
             outcome.require(left.is_empty(), &format!("no {left}"))?;
             player

@@ -1,4 +1,4 @@
-//! The seeded judge. A database with every MergeTree engine moves while it is written to, and while the command and the servers are killed.
+//! The seeded judge. A database with every MergeTree engine and every kind of view moves while it is written to, and while the command and the servers are killed.
 //!
 //! The seed chooses the source, the new database's engine, the writes and the faults. How they interleave depends on the machine.
 
@@ -20,6 +20,8 @@ use writer::{Writer, changes, inserts};
 const COPY: &str = "import $db";
 const FINISH: &str = "import $db --finish --stop-writers $ask";
 const RENAME: &str = "RENAME TABLE";
+/// The source has the rows of its last refresh in this table.
+const REFRESHED: &str = "summary";
 /// So many inserts into each table precede the import.
 const FIRST_TURNS: u64 = 3;
 /// A run without a fault may still end with 2 or 3, while a restarted server catches up.
@@ -99,6 +101,9 @@ impl Kill {
 pub async fn play(stage: &mut Stage<'_>, seed: u64) -> Result<()> {
     let mut random = StdRng::seed_from_u64(seed);
     stage.old.sql(0, include_str!("schema.sql")).await?;
+    if stage.old.servers.len() > 1 {
+        stage.old.sql(0, include_str!("of_a_cluster.sql")).await?;
+    }
     for turn in 1..=FIRST_TURNS {
         stage.old.sql(0, &inserts(turn).join(";\n")).await?;
         if turn == 1 {
@@ -123,6 +128,7 @@ pub async fn play(stage: &mut Stage<'_>, seed: u64) -> Result<()> {
         }
     }
     outcome.require(outcome.exit == Some(0), "exit code 0")?;
+    outcome.passes_its_diff(stage).await?;
     goes_on_as_the_source(stage).await
 }
 
@@ -159,7 +165,10 @@ async fn run(
     outcome.require(is_allowed, &format!("exit code 0, 2 or 3 after {fault}"))?;
     if outcome.exit == Some(0) && line.contains("--finish") {
         // If the command has not asked, the writer is still running, and the comparison says so.
-        stage.has_arrived(&[]).await.map_err(|error| outcome.lacks(&format!("equal rows ({error})")))?;
+        stage
+            .has_arrived(&[REFRESHED.to_owned()])
+            .await
+            .map_err(|error| outcome.lacks(&format!("equal rows ({error})")))?;
     }
     Ok((outcome, has_struck))
 }
@@ -174,8 +183,17 @@ async fn answer_once(question: &Question, writer: &mut Writer) -> Result<()> {
 
 /// The same further inserts must have the same effect on both sides. That needs the views, the tombstones and the rows that are yet to be cancelled.
 async fn goes_on_as_the_source(stage: &Stage<'_>) -> Result<()> {
-    let names = "SELECT name FROM system.tables WHERE database = '$db'";
+    let names = "SELECT name FROM system.tables WHERE database = '$db' AND NOT startsWith(name, '.')";
     stage.new.answers_as(&stage.old, names).await?;
+    if stage.old.servers.len() > 1 {
+        stage
+            .new
+            .answers_as(&stage.old, "SELECT (SELECT sum(id) FROM all_events), (SELECT names FROM all_names)")
+            .await?;
+        let refreshed =
+            "SELECT throwIf((SELECT groupArray(events) FROM summary) != [(SELECT count() FROM events)])";
+        stage.new.everywhere(refreshed).await?;
+    }
     stage.new.answers_as(&stage.old, "SELECT id, name FROM name_of").await?;
 
     let totals = "SELECT (SELECT sum(events) FROM daily), (SELECT sumMerge(events) FROM visitors)";
@@ -196,5 +214,5 @@ async fn goes_on_as_the_source(stage: &Stage<'_>) -> Result<()> {
             return Err(Error::other("one insert into both rollups", format!("{before:?} became {after:?}")));
         }
     }
-    stage.has_arrived(&[]).await.context("after further inserts")
+    stage.has_arrived(&[REFRESHED.to_owned()]).await.context("after further inserts")
 }

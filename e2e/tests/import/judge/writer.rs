@@ -14,7 +14,7 @@ const BETWEEN_WRITES: Duration = Duration::from_millis(250);
 const KEYS: u64 = 40;
 
 /// One insert for each table that no view fills. `turn` is the version, and must grow.
-pub fn inserts(turn: u64) -> [String; 6] {
+pub fn inserts(turn: u64) -> [String; 7] {
     let key = format!("cityHash64({turn}, number) % {KEYS}");
     let day = format!("toDate('2026-01-01') + cityHash64({turn}, intDiv(number, 8)) % 3");
     let keys = format!("(SELECT DISTINCT {key} AS id FROM numbers(10))");
@@ -42,6 +42,7 @@ pub fn inserts(turn: u64) -> [String; 6] {
         format!(
             "INSERT INTO metrics SELECT toString(id % 4), 1767225600 + id * 60, {turn}, {turn} FROM {keys}"
         ),
+        format!("INSERT INTO ledger VALUES ({turn}, 'applied')"),
     ]
 }
 
@@ -78,8 +79,9 @@ impl Writer {
             for turn in (first_turn..).take_while(|_| !stop.load(Ordering::SeqCst)) {
                 let (statement, server) =
                     (write(&mut random, turn), random.random_range(0..side.servers.len()));
-                // These tables' inserts read their earlier rows, so they stay on one replica.
-                let server = if statement.contains(" FINAL ") { 0 } else { server };
+                // These tables' inserts read their earlier rows, and only one replica has the ledger.
+                let server =
+                    if statement.contains(" FINAL ") || statement.contains(" ledger ") { 0 } else { server };
                 // A write fails while its server is down. Whatever it left is a part of the source.
                 let _ = side.sql(server, &statement).await;
                 tokio::time::sleep(BETWEEN_WRITES).await;

@@ -60,6 +60,7 @@ async fn start_with(shards: usize, drops_old_tables: bool) -> Result<Environment
     env.drops_old_tables = drops_old_tables;
     // For the twin that keeps replaced partitions.
     env.cluster.sql_everywhere(&format!("GRANT TABLE ENGINE ON ReplicatedMergeTree TO {PUBLISHER}")).await?;
+    env.cluster.sql_everywhere(&format!("GRANT SYSTEM RELOAD DICTIONARY ON *.* TO {PUBLISHER}")).await?;
     let cluster = env.publication_cluster();
     dbt::serve_requests(&mut env, cluster).await?;
     env.cluster.create_database("shop_raw").await?;

@@ -2,6 +2,7 @@
 //! unless its settings forbid that, and a plain table does so only if they ask for it (Y-16, Y-21).
 
 use crate::observation::rebuild::{Both, Table};
+use crate::sql::engine::EngineName;
 use crate::sql::marks::settings;
 use crate::sql::shape::Shape;
 use crate::types::code::ErrorCode;
@@ -11,7 +12,7 @@ use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A server's defaults of the window settings, by their names.
-type ServerWindows = BTreeMap<String, String>;
+pub type ServerWindows = BTreeMap<String, String>;
 
 pub const PLAIN_WINDOW: &str = "non_replicated_deduplication_window";
 pub(crate) const WINDOW: &str = "replicated_deduplication_window";
@@ -44,6 +45,14 @@ impl Shape {
         self.is_replicated = true;
     }
 
+    /// Makes a replicated table's definition a plain one that drops the same repeated inserts.
+    pub fn unreplicate(&mut self, server: &ServerWindows) {
+        let own = Windows { is_replicated: true, settings: self.settings() };
+        self.remove_setting(PLAIN_WINDOW);
+        self.add_setting(PLAIN_WINDOW, own.size(WINDOW, server));
+        self.is_replicated = false;
+    }
+
     /// Gives a new definition the target's windows, apart from those that it states. The windows of a replicated table follow that of
     /// a plain one if the table becomes replicated, or if a definition with a plain engine changes that window.
     pub fn keep_deduplication_of(&mut self, target: &Self) {
@@ -69,7 +78,7 @@ impl Shape {
 
 /// What a table's definition says about the deduplication of inserts.
 #[derive(Debug)]
-pub(crate) struct Windows {
+pub struct Windows {
     is_replicated: bool,
     settings: BTreeMap<String, String>,
 }
@@ -77,6 +86,30 @@ pub(crate) struct Windows {
 impl Windows {
     pub(crate) fn of(table: &Table) -> Self {
         Self { is_replicated: table.keeper_path.is_some(), settings: settings(&table.engine_full) }
+    }
+
+    pub fn of_engine(engine_full: &str) -> Self {
+        Self { is_replicated: engine_full.is_replicated(), settings: settings(engine_full) }
+    }
+
+    /// Whether the definition says how many inserts the table remembers.
+    pub fn is_stated(&self) -> bool {
+        self.settings.contains_key(self.setting_for(WINDOW))
+    }
+
+    /// Whether it drops a synchronous insert that equals a recent one.
+    pub fn is_on_for_inserts(&self, server: &ServerWindows) -> bool {
+        self.is_on(WINDOW, server)
+    }
+
+    /// Gives the SETTINGS with which this table drops the inserts that the other does on its server.
+    pub fn settings_like(&self, other: &Self, server: &ServerWindows) -> String {
+        let size = other.size(WINDOW, server);
+        let settings = match self.is_replicated {
+            true => Shape::windows_like(size),
+            false => vec![(PLAIN_WINDOW, size.to_owned())],
+        };
+        Vec::from_iter(settings.iter().map(|(name, value)| format!("{name} = {value}"))).join(", ")
     }
 
     /// Whether the table drops an insert that equals a recent one.

@@ -1,9 +1,9 @@
 //! Reads, on both ends, the settings that decide what a definition means.
 
-use super::Result;
-use super::endpoint::Endpoint;
 use crate::author::Error::Unavailable;
 use crate::author::{SERVER, on_each_replica};
+use crate::import::Result;
+use crate::import::endpoint::Endpoint;
 use publication_protocol::admission::preflight::server_settings::{
     Difference, SESSION_ZONE, Settings, of_profiles,
 };

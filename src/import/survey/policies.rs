@@ -1,9 +1,9 @@
 //! Finds the row policies of the source that the new cluster lacks. An import moves none.
 
-use super::Result;
-use super::endpoint::Endpoint;
-use super::rules::object::Object;
 use crate::author::Error::Refused;
+use crate::import::Result;
+use crate::import::endpoint::Endpoint;
+use crate::import::rules::object::Object;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,12 +21,18 @@ impl Policy {
     }
 }
 
-/// Gives a refusal for each policy on these objects that has no namesake on some new server.
-pub(super) async fn missing(source: &Endpoint, new: &Endpoint, objects: &[&Object]) -> Result<Vec<String>> {
+/// Gives a message for each policy on these objects that has no namesake on some new server.
+pub(super) async fn missing(
+    source: &Endpoint,
+    new: &Endpoint,
+    objects: &[&Object],
+    is_accepted: bool,
+) -> Result<Vec<String>> {
+    let or_accept = if is_accepted { "" } else { ". Or pass --accept ExposedRows" };
     let cannot_tell = |side: &str, why: String| {
         Ok(vec![format!(
             "cannot tell whether the new cluster has the source's row policies, because those of {side} cannot be read: {why}\n\
-             Grant your login there SHOW ROW POLICIES ON *.* and SELECT ON system.row_policies, or pass --accept ExposedRows"
+             Grant your login there SHOW ROW POLICIES ON *.* and SELECT ON system.row_policies{or_accept}"
         )])
     };
     let mut old = match policies(source).await {
@@ -46,7 +52,7 @@ pub(super) async fn missing(source: &Endpoint, new: &Endpoint, objects: &[&Objec
         let (server, _) = servers.iter().find(|(_, own)| !own.iter().any(is_namesake))?;
         Some(format!(
             "the source has the row policy {} on {}.{}, and {} lacks it, so its users could read the rows that it hides. Create it on \
-             every new server, as SHOW CREATE ROW POLICY prints it. Or pass --accept ExposedRows, and create it before anyone gets access",
+             every new server before anyone gets access, as SHOW CREATE ROW POLICY prints it{or_accept}",
             policy.name,
             source.database,
             if policy.table.is_empty() { "*" } else { &policy.table },

@@ -3,11 +3,11 @@
 //! A part stores its deadlines when it is written. If a TTL was added or shortened later, and not materialized, the part keeps its rows.
 //! The copy gets new deadlines, so it would delete them, and the comparison leaves them out.
 
-use super::Result;
-use super::endpoint::Endpoint;
-use super::rules::fit::Column;
-use super::rules::object::Object;
-use super::rules::ttl::Ttl;
+use crate::import::Result;
+use crate::import::endpoint::Endpoint;
+use crate::import::rules::fit::Column;
+use crate::import::rules::object::Object;
+use crate::import::rules::ttl::Ttl;
 use futures::future::join_all;
 use publication_protocol::sql::quoting::identifier;
 use serde::Deserialize;
@@ -36,7 +36,7 @@ struct StoredDeadline {
     seconds: i64,
 }
 
-pub(super) async fn expired(source: &Endpoint, table: &Object, columns: &[&Column]) -> Result<Expired> {
+pub(super) async fn expired(source: &Endpoint, table: &Object, columns: &[Column]) -> Result<Expired> {
     let ttls = Ttl::all(table);
     if ttls.is_empty() {
         return Ok(Expired::default());
@@ -71,7 +71,7 @@ async fn stored(source: &Endpoint, table: &Object, ttl: &Ttl) -> Result<Vec<Stor
     source.ask(&ttl.stored_deadlines(&source.among([&table.name]))).await
 }
 
-fn scan(source: &Endpoint, table: &Object, ttls: &[Ttl], columns: &[&Column]) -> String {
+fn scan(source: &Endpoint, table: &Object, ttls: &[Ttl], columns: &[Column]) -> String {
     let each = |item: &dyn Fn(&Ttl) -> String| Vec::from_iter(ttls.iter().map(item)).join(", ");
     let deletes_row = String::from_iter(
         ttls.iter().filter(|it| it.column.is_none()).map(|it| format!(" OR {}", it.is_due(columns))),
