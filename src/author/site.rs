@@ -122,6 +122,10 @@ impl Site {
         self.begun.elapsed()
     }
 
+    pub(crate) fn session(&self) -> &Session {
+        &self.session
+    }
+
     pub(crate) fn label(&self) -> &str {
         self.session.label()
     }

@@ -221,9 +221,8 @@ pub(super) fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Sta
             "the operator waits until every replica has the new partitions",
         ),
     ];
-    let why = "old partitions are kept in a table with the target's engine";
-    let twins = engines(&["ReplicatedMergeTree", "MergeTree"], user, Rule::T5, why);
-    [on_each(&scopes(object), Some(user), &rights), twins].concat()
+    let why = "old partitions are kept in a table with the target's engine; needed where table_engines_require_grant is on";
+    [on_each(&scopes(object), Some(user), &rights), merge_tree_engines(Some(user), Rule::T5, why)].concat()
 }
 
 /// what `membership: Follow` needs.
@@ -371,14 +370,16 @@ fn for_extras(databases: &[DatabaseScope], user: Option<&str>, extras: Extras) -
     }
     if extras.creates {
         in_databases.push(reason("CREATE TABLE", Rule::Y16, "the rebuildUser creates the candidate"));
-        others.extend(["", "Replicated"].map(|prefix| merge_tree_engines(prefix, user)));
+        let why = "the candidate has one of these engines; needed where table_engines_require_grant is on";
+        others.extend(merge_tree_engines(user, Rule::Y16, why));
     }
     [on_each(databases, user, &in_databases), others].concat()
 }
 
-/// One statement for the engines that a rebuild supports.
-fn merge_tree_engines(prefix: &str, user: Option<&str>) -> Statement {
-    let engines = FAMILIES.map(|family| format!("{prefix}{family}MergeTree"));
-    let why = "the candidate has one of these engines; needed where table_engines_require_grant is on";
-    on_engines(&engines, user, Rule::Y16, why)
+/// One statement for the plain engines that the operator creates tables with, and one for the replicated ones.
+fn merge_tree_engines(user: Option<&str>, rule: Rule, why: &'static str) -> Vec<Statement> {
+    let on = |prefix: &str| {
+        on_engines(&FAMILIES.map(|family| format!("{prefix}{family}MergeTree")), user, rule, why)
+    };
+    vec![on(""), on("Replicated")]
 }

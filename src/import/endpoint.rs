@@ -49,9 +49,8 @@ impl Endpoint {
         option: &str,
     ) -> Result<Self> {
         let connected = async {
-            let plain = session.clone();
             let whole = Site::connect(session, reach).await?;
-            if reached(&plain, "system.one", "limit = 0").await?.len() > 1 {
+            if reached(whole.session(), "system.one", "limit = 0").await?.len() > 1 {
                 return Err(Refused("it leads to several servers, as a load balancer does. Use the URL of one server, or of one pod".to_owned()));
             }
             let site = whole.alone();

@@ -170,7 +170,7 @@ impl<'a> Import<'a> {
         let objects = destination.endpoint.objects().await?;
         let prepare = async |table: &mut Table| {
             table.live = objects.store(table.name()).map_or(table.name(), |it| &it.name).clone();
-            let target = match table.target.take() {
+            let target = match table.target.take().filter(|_| self.alterations.is_empty()) {
                 Some(target) => target,
                 None => destination.target(&table.live).await?,
             };

@@ -27,6 +27,7 @@ const GOAL_TIMES_BY_HAND: f64 = 1.3;
 const GOAL_PAUSE_SHARE: f64 = 0.1;
 const GOAL_PAUSE_BESIDE_MS: f64 = 5_000.0;
 const GOAL_SMALL_TABLES_MS: f64 = 300_000.0;
+const GOAL_SMALL_TABLES_PAUSE_MS: f64 = 20_000.0;
 const COMMAND_MIB_MAX: f64 = 100.0;
 
 pub async fn measure() -> Result<Vec<Figure>> {
@@ -93,7 +94,7 @@ async fn small_tables() -> Result<Vec<Figure>> {
     let name = format!("import of {tables} small tables");
     Ok(vec![
         Figure::new(&name, "ms", ms(run.wall)).goal(GOAL_SMALL_TABLES_MS),
-        Figure::new(format!("{name}: writers stop"), "ms", ms(run.pause)),
+        Figure::new(format!("{name}: writers stop"), "ms", ms(run.pause)).goal(GOAL_SMALL_TABLES_PAUSE_MS),
         Figure::new(format!("{name}: command's peak memory"), "MiB", run.peak_mib).goal(COMMAND_MIB_MAX),
     ])
 }

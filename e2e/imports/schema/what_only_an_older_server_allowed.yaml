@@ -4,7 +4,7 @@ steps:
       CREATE TABLE events ENGINE = MergeTree ORDER BY id AS SELECT 1 AS id;
       CREATE TABLE totals (id UInt8) ENGINE = MergeTree ORDER BY id;
       CREATE MATERIALIZED VIEW wider TO totals AS SELECT id, 2 AS unused FROM events;
-      CREATE TABLE keyed (latest SimpleAggregateFunction(max, UInt8)) ENGINE = AggregatingMergeTree ORDER BY latest SETTINGS allow_suspicious_primary_key = 1;
+      CREATE TABLE keyed (latest SimpleAggregateFunction(max, UInt8)) ENGINE = AggregatingMergeTree ORDER BY latest COMMENT 'a query setting follows' SETTINGS allow_suspicious_primary_key = 1;
       INSERT INTO keyed VALUES (1);
       CREATE TABLE checked ENGINE = MergeTree ORDER BY id AS SELECT 1 AS id;
       ALTER TABLE checked ADD CONSTRAINT large CHECK id > 5;

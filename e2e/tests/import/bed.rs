@@ -102,7 +102,7 @@ async fn init(env: &Environment) -> Result<()> {
     let (user, password) = first.login();
     let line = format!(
         "init --apply --yes --url http://{} --clickhouse-cluster {CLUSTER} --database shop --name {CLUSTER_OBJECT} \
-         -n {PLATFORM} --allow-namespace {NAMESPACE} --no-retrying-proxy",
+         -n {PLATFORM} --allow-namespace {NAMESPACE} --no-retrying-proxy --partitions",
         first.http()
     );
     let mut command = Command::new(paths::operator()?);

@@ -90,6 +90,10 @@ fn main() {
     // The suite `upgrade` builds the release that these need.
     trials
         .retain(|trial| !trial.name().starts_with("imports/upgrade/") || paths::released_operator().is_ok());
+    // The suite `older` installs the engine that these need.
+    trials.retain(|trial| {
+        !trial.name().starts_with("imports/older/") || std::env::var_os("IMPORT_OLDER").is_some()
+    });
     let conclusion = libtest_mimic::run(&arguments, trials);
     // The exit runs no destructor, and the servers must end.
     drop(suite);

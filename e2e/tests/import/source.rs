@@ -1,11 +1,14 @@
 //! The clusters that a database comes from.
 
+use crate::bed::SOON;
 use publication_e2e::cluster::{ClickHouseCluster, ClusterSpec, Lane, OTHER_CLUSTER};
 use publication_e2e::error::Context;
+use publication_e2e::leash::{Launch, Leashed};
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::FaultProxy;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
-use publication_e2e::{Result, ports};
+use publication_e2e::{Result, paths, ports};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use serde::Deserialize;
 
@@ -39,7 +42,7 @@ pub struct Source {
     /// The first server also has this port, and a native one with TLS.
     pub https_port: u16,
     _zookeeper: Option<ZooKeeper>,
-    _work: WorkDir,
+    work: WorkDir,
 }
 
 impl Source {
@@ -72,7 +75,22 @@ impl Source {
         spec.members[0].add_file("config.d/tls.xml", &tls)?;
         let cluster = ClickHouseCluster::start_spec(spec, origin.lane()).await?;
         let proxy = FaultProxy::start(0, cluster.member(0)?.http()).await?;
-        Ok(Self { proxy, cluster, https_port, _zookeeper: zookeeper, _work: work })
+        Ok(Self { proxy, cluster, https_port, _zookeeper: zookeeper, work })
+    }
+
+    /// Starts `tools/older_source.py` before the first server, and gives its URL.
+    pub async fn as_older(&self) -> Result<(Leashed, String)> {
+        let python = paths::existing(paths::root().join(".tools/venv-23.6/bin/python"), "tools/setup older")?;
+        let address = ports::loopback(ports::free()?);
+        let process = Launch::new("older source", python, self.work.join("older.log"))
+            .arg(paths::root().join("tools/older_source.py"))
+            .args([address.port(), self.cluster.member(0)?.http().port()].map(|port| port.to_string()))
+            .start()
+            .await?;
+        let listens =
+            || async { Ok(Seen::when(tokio::net::TcpStream::connect(address).await.is_ok(), "no")) };
+        eventually(SOON, "the older source listens", listens).await?;
+        Ok((process, format!("http://{address}")))
     }
 }
 

@@ -276,7 +276,9 @@ pub(crate) fn check_size(record: &Record) -> Result<(), Finding> {
 }
 
 pub(super) fn too_many_fences(count: usize) -> Finding {
-    let message = format!("the Keeper record has {count} fenced names; clear them with NameCleared verdicts");
+    let message = format!(
+        "the Keeper record has {count} fenced names; the operator clears each once its statement can no longer run, or you can with a NameCleared verdict"
+    );
     Rule::C9.blocks(ErrorCode::FenceLimit, message)
 }
 

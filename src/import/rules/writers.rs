@@ -88,7 +88,7 @@ mod tests {
     fn a_queue_is_an_inlet_only_while_a_view_leads_from_it_to_an_imported_table() {
         let queue = |name: &str, readers: &[&str]| Object {
             readers: readers.iter().map(|it| (*it).to_owned()).collect(),
-            ..object(name, "Kafka", "")
+            ..object(name, "Pulsar", "")
         };
         let all = [
             queue("attached", &["v"]),
@@ -104,5 +104,6 @@ mod tests {
         ];
         let inlets = inlets(&all, "d", &BTreeSet::from(["t".to_owned()]));
         assert_eq!(Vec::from_iter(inlets.iter().map(|it| &it.name)), ["t", "buffer", "v", "attached"]);
+        assert!(how_to_stop(inlets[3]).is_some());
     }
 }

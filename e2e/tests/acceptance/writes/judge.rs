@@ -24,7 +24,8 @@ use std::time::Duration;
 
 const RACES_BY_DEFAULT: u64 = 12;
 /// Each withdrawn publication of partitions leaves a fenced name, and after eight the next waits until the operator has cleared them.
-const FENCES_CLEAR: Duration = Duration::from_secs(900);
+/// A plain table that has been idle meanwhile then takes minutes to delete its old parts.
+const LONGEST_WAIT: Duration = Duration::from_secs(900);
 /// The writers' ids begin here in the partition that is replaced, and 1000 higher in the other.
 const FIRST_ID: u64 = 100;
 /// Each is a table, and what follows it in the INSERT.
@@ -189,8 +190,8 @@ async fn run(s: &mut Stage, race: &Race, past: &mut Past) -> Result<()> {
         ["Succeeded", "Failed"].contains(&text(&object["status"]["outcome"])).then(|| object.clone())
     };
     tokio::select! {
-        reached = held.reached(1, FENCES_CLEAR) => reached?,
-        ended = s.env.wait_for(kind, SPACE, &orders.name, FENCES_CLEAR, "an end", has_ended) => drop(ended?),
+        reached = held.reached(1, LONGEST_WAIT) => reached?,
+        ended = s.env.wait_for(kind, SPACE, &orders.name, LONGEST_WAIT, "an end", has_ended) => drop(ended?),
     }
     let writes = Vec::from_iter(
         race.inserts
@@ -214,7 +215,7 @@ async fn run(s: &mut Stage, race: &Race, past: &mut Past) -> Result<()> {
     };
     let (written, disturbed) = tokio::join!(join_all(writes), disturb);
     disturbed?;
-    let ended = s.env.wait_for(kind, SPACE, &orders.name, 3 * SOON, "an end", has_ended).await?;
+    let ended = s.env.wait_for(kind, SPACE, &orders.name, LONGEST_WAIT, "an end", has_ended).await?;
     // From 25.8, ClickHouse itself fails an insert that is queued across a swap.
     let is_excused = |error: &Error| {
         race.victim == Some(Victim::Server)

@@ -98,7 +98,8 @@ impl File {
         Self { name, shape: Shape { source: content.source, database }, text }
     }
 
-    /// `$silent` is an address at which nothing answers. [`crate::side::Side::sql`] has further words.
+    /// `$silent` is an address at which nothing answers, and `$older` the URL of the source as ClickHouse 23.6.
+    /// [`crate::side::Side::sql`] has further words.
     fn fill(&self, stage: &Stage<'_>, silent: &TcpListener) -> Result<String> {
         let password_file = stage.cluster.env.work.write("password", format!("{READER_PASSWORD}\n"))?;
         let mut words = vec![
@@ -121,7 +122,12 @@ impl File {
 
     pub async fn play(&self, stage: &mut Stage<'_>) -> Result<()> {
         let silent = TcpListener::bind("127.0.0.1:0").context("the silent address")?;
-        let content: Content = serde_yaml::from_str(&self.fill(stage, &silent)?).context(&self.name)?;
+        let (mut text, mut _older) = (self.fill(stage, &silent)?, None);
+        if text.contains("$older") {
+            let (process, url) = stage.source.as_older().await?;
+            (text, _older) = (text.replace("$older", &url), Some(process));
+        }
+        let content: Content = serde_yaml::from_str(&text).context(&self.name)?;
         let mut player = Player { stage, last: None, background: JoinSet::new() };
         player.play(content.steps).await?;
         player.background.join_all().await.into_iter().try_for_each(|answer| answer.map(drop))
