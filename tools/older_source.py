@@ -12,16 +12,17 @@ from contextlib import closing
 from functools import cache
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from tempfile import TemporaryDirectory
 from urllib.parse import parse_qsl, urlsplit
 
 PORT, SERVER_PORT = map(int, sys.argv[1:])
 NOT_SETTINGS = {"default_format", "query_id", "wait_end_of_query"}
 ONLY_OF_SERVERS = re.compile(
-    r"\bsystem\.(asynchronous_inserts|clusters|detached_parts|mutations|parts|parts_columns|processes|replicas|replication_queue)\b"
+    r"\bsystem\.(asynchronous_inserts|clusters|detached_parts|mutations|parts|parts_columns|processes|replicas|replication_queue|row_policies)\b"
 )
 USER_TABLE = re.compile(r"`(\w+)`\.`([^`]+)`")
-# Each statement gets a process, because the engine keeps nothing between two and writes its errors to the standard error.
-ENGINE = "import chdb, sys; sys.stdout.buffer.write(chdb.query(sys.stdin.read(), 'TabSeparatedRaw').bytes())"
+# Each statement gets a process, because the engine writes its errors to the standard error.
+ENGINE = "import chdb, sys; sys.stdout.buffer.write(chdb.query_stateful(sys.stdin.read(), 'TabSeparatedRaw', sys.argv[1]).bytes())"
 
 
 def literal(text: str) -> str:
@@ -30,7 +31,8 @@ def literal(text: str) -> str:
 
 @cache
 def on_engine(script: str) -> bytes:
-    ran = subprocess.run([sys.executable, "-c", ENGINE], input=script.encode(), capture_output=True, check=False)
+    with TemporaryDirectory() as data:
+        ran = subprocess.run([sys.executable, "-c", ENGINE, data], input=script.encode(), capture_output=True, check=False)
     if b"Code: " in ran.stderr or ran.returncode:
         raise RuntimeError(ran.stderr.decode(errors="replace")[:2000])
     return ran.stdout

@@ -42,7 +42,7 @@ pub(crate) fn left_out<'a>(beside_targets: impl IntoIterator<Item = &'a String>)
 pub(super) fn refreshed(tables: &BTreeSet<String>) -> Option<String> {
     let names = Vec::from_iter(tables.iter().map(String::as_str)).join(", ");
     (!names.is_empty()).then(|| {
-        format!("these are left out, because a refreshable view replaces their rows: {names}. Name one to compare it")
+        format!("these are left out, because a refreshable view replaces their rows: {names}. To compare one on a single server, name it and pass --local")
     })
 }
 

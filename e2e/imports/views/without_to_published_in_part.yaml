@@ -12,5 +12,5 @@ steps:
   - run: import $db --finish --yes
     tables: {each: {state: Published, rows: 3}}
   - old: INSERT INTO events VALUES (3)
-  - run: import $db --dry-run
-    refuses: [[each has rows, --replace each]]
+  - run: import $db
+    errors: [[each has rows, --replace each]]

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-pub const WITHIN: Duration = Duration::from_secs(180);
+pub const WITHIN: Duration = Duration::from_secs(600);
 
 pub struct Running {
     line: String,

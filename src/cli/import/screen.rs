@@ -71,7 +71,7 @@ pub(super) fn report(report: &Report, is_dry_run: bool) -> String {
             if report.by_hand.is_empty() { "" } else { " Run the statements above before you start the writers." },
             seconds(Duration::from_secs_f64(report.pause_seconds)),
             changed(&report.tables).map(|it| it + "\n").unwrap_or_default(),
-            report.diff.as_ref().map(|it| format!("To check it before the writers start:\n  {it}\n")).unwrap_or_default()
+            report.diff.as_ref().map(|it| format!("To check it before the writers start, run this with the same passwords, as in $CLICKHOUSE_FROM_PASSWORD. It counts rows under FINAL.\n  {it}\n")).unwrap_or_default()
         )),
         Ending::Cancelled => Some(format!("Dropped {} working table(s).\n", report.tables.len())),
         Ending::Stopped => None,
@@ -105,7 +105,7 @@ fn by_hand(report: &Report, is_dry_run: bool) -> String {
 }
 
 fn tables(tables: &[TableReport]) -> String {
-    let head = ["TABLE", "STATE", "ROWS", "SIZE", "PARTITIONS", "COPIED"].map(str::to_owned);
+    let head = ["TABLE", "STATE", "STORED ROWS", "SIZE", "PARTITIONS", "COPIED"].map(str::to_owned);
     let rows = tables.iter().map(|it| {
         let counts = [it.partitions, it.copied_partitions].map(|count| count.to_string());
         let [partitions, copied] = counts;

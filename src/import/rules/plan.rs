@@ -335,9 +335,15 @@ impl<'a> Planner<'a> {
 
     fn add_refreshed_table(&mut self, table: &'a Object) -> Added {
         let (schema, name) = (self.schema, &table.name);
+        let copies = match schema.in_replicated_database {
+            true => "",
+            false => {
+                ". ClickHouse cannot replicate such a table in this database, so each server refreshes its own copy"
+            }
+        };
         self.plan
             .warnings
-            .push(format!("{name} is not copied, because a refreshable view replaces its rows"));
+            .push(format!("{name} is not copied, because a refreshable view replaces its rows{copies}"));
         let Some(present) = schema.namesake(name) else {
             let statement = match table.is_merge_tree() {
                 true => {

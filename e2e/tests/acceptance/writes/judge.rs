@@ -265,7 +265,14 @@ async fn judge(s: &Stage, race: &Race, orders: &Publication, ended: &Value, past
     )
     .await?;
 
-    let mut tried = race.inserts.iter().map(|it| it.id).chain(past.acknowledged.iter().copied());
+    // A server that was killed in the last race may have stored a row without acknowledging it.
+    let stored = s.on_first(&format!("SELECT id FROM {{db}}.spread WHERE id % 1000 >= {FIRST_ID}")).await?;
+    let stored = stored
+        .split_whitespace()
+        .filter_map(|id| id.parse().ok())
+        .filter(|_| race.change == Change::Rollback);
+    let mut tried =
+        race.inserts.iter().map(|it| it.id).chain(past.acknowledged.iter().copied()).chain(stored);
     let allowed: &[&str] =
         if tried.any(|id| !is_partial || id < 1000) { &["", "SUPERSEDED", "LATE_WRITES"] } else { &[""] };
     expect(&format!("{} is one of {allowed:?}", status["error"]), &allowed.contains(&code), &true)?;

@@ -238,6 +238,12 @@ impl Pair {
                     member.sql(&format!("SYSTEM SYNC REPLICA {}.{}", table[0], table[1])).await?;
                 }
             }
+            // The operator reloads the dictionaries of a published table, and plain dbt leaves them stale.
+            for table in
+                tables.iter().filter(|table| table[2] == "Dictionary" && project.name == self.plain.name)
+            {
+                member.sql(&format!("SYSTEM RELOAD DICTIONARY {}.{}", table[0], table[1])).await?;
+            }
         }
         for (member, tables) in members.iter().zip(&tables) {
             for table in tables {
