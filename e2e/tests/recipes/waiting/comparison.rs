@@ -238,10 +238,8 @@ impl Pair {
                     member.sql(&format!("SYSTEM SYNC REPLICA {}.{}", table[0], table[1])).await?;
                 }
             }
-            // The operator reloads the dictionaries of a published table, and plain dbt leaves them stale.
-            for table in
-                tables.iter().filter(|table| table[2] == "Dictionary" && project.name == self.plain.name)
-            {
+            // The operator reloads a dictionary at the swap, before the model's post-hook, and plain dbt never does.
+            for table in tables.iter().filter(|table| table[2] == "Dictionary") {
                 member.sql(&format!("SYSTEM RELOAD DICTIONARY {}.{}", table[0], table[1])).await?;
             }
         }
