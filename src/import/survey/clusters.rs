@@ -40,7 +40,7 @@ pub(super) async fn own(endpoint: &Endpoint, objects: &[Object]) -> Result<BTree
         *fits.entry(&place.cluster).or_insert(true) &= place.shard == 1 && is_ours(place);
     }
     for name in own.clone() {
-        if !expanded(endpoint, &name).await?.is_some_and(|it| fits.get(it.as_str()) == Some(&true)) {
+        if expanded(endpoint, &name).await?.is_none_or(|it| fits.get(it.as_str()) != Some(&true)) {
             own.remove(&name);
         }
     }
