@@ -217,8 +217,8 @@ fn files_of_diff_import_only_earlier_ones() {
 #[test]
 fn files_of_import_import_only_earlier_ones() {
     let order =
-        "rules endpoint policies expiry settings quiet lock report destination source progress table survey";
-    let own = "Result each Import";
+        "rules endpoint fetches quiet lock report destination source progress table inner refresh survey";
+    let own = "Result each each_statement Import Ready";
     assert_order("src/import", "crate::import::", &Vec::from_iter(own.split(' ').chain(order.split(' '))));
 }
 
