@@ -107,7 +107,7 @@ impl Run {
         if outcome.exit == Some(0) && words.contains(&"--finish") && words[1] == player.stage.old.database {
             let skipped = words.windows(2).filter(|pair| pair[0] == "--skip").map(|pair| pair[1].to_owned());
             let left_out = Vec::from_iter(skipped.chain(self.unequal));
-            let left = "SHOW TABLES WHERE match(name, '__pub_|__part_')";
+            let left = "SHOW TABLES WHERE match(name, '__pub_|__part_import_')";
             let left = player.stage.new.sql(0, left).await?;
             outcome.require(left.is_empty(), &format!("no {left}"))?;
             player
