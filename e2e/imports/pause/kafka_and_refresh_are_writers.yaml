@@ -1,4 +1,5 @@
 source: Replicas
+database: Atomic
 steps:
   - old: |
       CREATE TABLE events $on (id UInt64) ENGINE = $RMergeTree ORDER BY id;

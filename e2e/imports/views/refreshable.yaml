@@ -1,5 +1,6 @@
 # `doubled` reads the table of `summarize` without DEPENDS ON, and its name comes first.
 source: Replicas
+database: Atomic
 steps:
   - old: |
       CREATE TABLE events $on (id UInt64) ENGINE = $RMergeTree ORDER BY id;

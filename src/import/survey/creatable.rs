@@ -166,11 +166,15 @@ async fn refreshes(
         literal(&source.database)
     );
     let failing: BTreeSet<String> = source.names_anywhere(&select).await?;
+    let lacks_keeper = schema.in_replicated_database && lacks_multi_reads(new).await?;
     let is_on_one_of_several = !schema.in_replicated_database && new.all.servers.len() > 1;
     let refusal = |view: &Object| {
         let (name, mut needs) = (&view.name, view.needs(schema.old_database, schema.objects).into_iter());
         let why = if new.version[..] < REFRESHES[..] {
             "is a refreshable view, which needs ClickHouse 24.10 on the new cluster. Upgrade that".to_owned()
+        } else if lacks_keeper && !view.refreshable()?.runs_on_each_replica(true) {
+            "is a refreshable view, which in a Replicated database needs the multi-reads of ClickHouse Keeper. Use that, or an Atomic database"
+                .to_owned()
         } else if view.appends() {
             return None;
         } else if failing.contains(name) {
@@ -187,4 +191,12 @@ async fn refreshes(
         Some(format!("{name} {why}. Or pass --skip {name}, and its TO table is copied"))
     };
     Ok(views.into_iter().filter_map(|it| refusal(it)).collect())
+}
+
+async fn lacks_multi_reads(new: &Endpoint) -> Result<bool> {
+    let select = "SELECT name FROM system.zookeeper_connection WHERE position(toString(enabled_feature_flags), 'MULTI_READ') > 0";
+    let found = new.names(select).await;
+    Ok(found
+        .map_err(|error| error.within("cannot tell whether Keeper supports refreshable views"))?
+        .is_empty())
 }

@@ -104,6 +104,11 @@ pub async fn play(stage: &mut Stage<'_>, seed: u64) -> Result<()> {
     if stage.old.servers.len() > 1 {
         stage.old.sql(0, include_str!("of_a_cluster.sql")).await?;
     }
+    // In a Replicated database, such a view needs ClickHouse Keeper.
+    let refreshes = stage.old.servers.len() > 1 && shape(seed).database == DatabaseEngine::Atomic;
+    if refreshes {
+        stage.old.sql(0, include_str!("refreshed.sql")).await?;
+    }
     for turn in 1..=FIRST_TURNS {
         stage.old.sql(0, &inserts(turn).join(";\n")).await?;
         if turn == 1 {
@@ -129,6 +134,11 @@ pub async fn play(stage: &mut Stage<'_>, seed: u64) -> Result<()> {
     }
     outcome.require(outcome.exit == Some(0), "exit code 0")?;
     outcome.passes_its_diff(stage).await?;
+    if refreshes {
+        let is_fresh =
+            "SELECT throwIf((SELECT groupArray(events) FROM summary) != [(SELECT count() FROM events)])";
+        stage.new.everywhere(is_fresh).await?;
+    }
     goes_on_as_the_source(stage).await
 }
 
@@ -190,9 +200,6 @@ async fn goes_on_as_the_source(stage: &Stage<'_>) -> Result<()> {
             .new
             .answers_as(&stage.old, "SELECT (SELECT sum(id) FROM all_events), (SELECT names FROM all_names)")
             .await?;
-        let refreshed =
-            "SELECT throwIf((SELECT groupArray(events) FROM summary) != [(SELECT count() FROM events)])";
-        stage.new.everywhere(refreshed).await?;
     }
     stage.new.answers_as(&stage.old, "SELECT id, name FROM name_of").await?;
 
