@@ -217,7 +217,7 @@ fn files_of_diff_import_only_earlier_ones() {
 #[test]
 fn files_of_import_import_only_earlier_ones() {
     let order =
-        "rules endpoint fetches quiet lock report destination source progress table inner refresh survey";
+        "rules endpoint reach fetches shards source quiet lock report destination progress table insert copier passes rounds inner refresh survey";
     let own = "Result each each_statement Import Ready";
     assert_order("src/import", "crate::import::", &Vec::from_iter(own.split(' ').chain(order.split(' '))));
 }

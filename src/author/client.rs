@@ -54,13 +54,17 @@ pub(super) struct Client {
     pub unknown_settings: Vec<String>,
 }
 
+/// Gives the URL, and its host and port.
+pub(super) fn parsed(url: &str) -> Result<(url::Url, String)> {
+    // The URL is not repeated: it may hold a password.
+    let bad_url = || Error::Refused("the ClickHouse URL must be http(s)://HOST:PORT, without credentials".into());
+    let label = Endpoint::parse(url).ok_or_else(bad_url)?.label().to_owned();
+    Ok((url::Url::parse(url).map_err(|_| bad_url())?, label))
+}
+
 impl Client {
     pub(super) fn new(login: Login) -> Result<Self> {
-        // The URL is not repeated: it may hold a password.
-        let bad_url =
-            || Error::Refused("the ClickHouse URL must be http(s)://HOST:PORT, without credentials".into());
-        let label = Endpoint::parse(&login.url).ok_or_else(bad_url)?.label().to_owned();
-        let url = url::Url::parse(&login.url).map_err(|_| bad_url())?;
+        let (url, label) = parsed(&login.url)?;
         if login.user.contains(':') {
             return Err(Error::Refused("the ClickHouse user's name must not contain a colon".into()));
         }

@@ -60,7 +60,7 @@ impl Cluster {
         session: Rc<Session>,
         replicas: &[&Replica],
         own: u64,
-        max_threads: Option<u32>,
+        limits: settings::Limits,
     ) -> Result<Self> {
         let first = session.first_settings();
         let mut cluster = Self {
@@ -114,7 +114,7 @@ impl Cluster {
         cluster.settings = settings::clause(
             &first,
             |name| facts.values().flatten().all(|it| it.settings.contains(name)),
-            max_threads,
+            limits,
         );
         cluster.policies = cluster.ask(POLICIES).await.ok();
         Ok(cluster)

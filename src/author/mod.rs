@@ -17,7 +17,7 @@ pub(crate) use client::{Body, Login, text};
 pub(crate) use cluster::{Cluster, SERVER, Server, on_each_replica};
 pub(crate) use policies::hiding;
 pub(crate) use session::Session;
-pub(crate) use settings::{FIRST, PLAIN_AGGREGATES};
+pub(crate) use settings::{FIRST, Limits, PLAIN_AGGREGATES};
 pub(crate) use site::{Reach, Site};
 
 /// The text of [`Error::Elsewhere`].

@@ -1,7 +1,7 @@
 //! Statements under one login, with the settings that make them complete. Each is sent once, on a connection of its own, so behind a
 //! load balancer each may reach another server.
 
-use super::client::{Body, Client, Login, text};
+use super::client::{Body, Client, Login, parsed, text};
 use super::settings::{AS_JSON, FIRST, PLAIN_AGGREGATES, all_or_nothing};
 use super::{Answer, Error, Exception, Result};
 use crate::clickhouse::transport::settings::{CANARY, PLAIN_ANSWERS};
@@ -76,6 +76,17 @@ impl Session {
         let mut session = Self { pins: OnceLock::new(), ..self.clone() };
         (session.client.user, session.client.password) = (user.to_owned(), password.to_owned());
         session
+    }
+
+    /// Gives a session of the same user on another server.
+    pub(crate) fn at(&self, url: &str) -> Result<Self> {
+        let mut session = Self { pins: OnceLock::new(), ..self.clone() };
+        (session.client.url, session.client.label) = parsed(url)?;
+        Ok(session.without_settings(Vec::new()))
+    }
+
+    pub(crate) fn url(&self) -> &url::Url {
+        &self.client.url
     }
 
     /// Leaves these settings out from now on.

@@ -131,9 +131,19 @@ pub(super) fn names() -> String {
     Vec::from_iter(all().map(|(name, _)| literal(name))).join(", ")
 }
 
+/// What each read of rows may take of its server.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Limits {
+    pub threads: Option<u32>,
+    pub bytes_per_second: Option<u64>,
+}
+
 /// A server refuses a setting that it does not know.
-pub(super) fn clause(first: &str, is_known: impl Fn(&str) -> bool, max_threads: Option<u32>) -> String {
+pub(super) fn clause(first: &str, is_known: impl Fn(&str) -> bool, limits: Limits) -> String {
     let known = all().filter(|(name, _)| is_known(name)).map(|(name, value)| format!(", {name} = {value}"));
-    let threads = max_threads.map(|count| format!(", max_threads = {count}, max_final_threads = {count}"));
-    format!("{first}{}", String::from_iter(known.chain(threads)))
+    let threads = limits.threads.map(|count| format!(", max_threads = {count}, max_final_threads = {count}"));
+    let speed = limits
+        .bytes_per_second
+        .map(|bytes| format!(", max_execution_speed_bytes = {bytes}, timeout_before_checking_execution_speed = 0"));
+    format!("{first}{}", String::from_iter(known.chain(threads).chain(speed)))
 }

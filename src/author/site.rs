@@ -5,7 +5,7 @@ use super::Result;
 use super::Session;
 use super::cluster::{Cluster, SERVER};
 use super::policies::hides_tables;
-use super::settings::RECENT;
+use super::settings::{Limits, RECENT};
 use super::topology::{Replica, choose};
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
@@ -23,7 +23,7 @@ pub(crate) struct Reach {
     pub cluster: Option<String>,
     /// Only the server of the URL is read.
     pub is_local: bool,
-    pub max_threads: Option<u32>,
+    pub limits: Limits,
     /// It is the option that names the cluster, for messages.
     pub cluster_option: &'static str,
     /// It ends the advice to use that option.
@@ -152,7 +152,7 @@ impl Site {
         }
         let replicas = Vec::from_iter(self.replicas.iter().filter(|it| Some(it.cluster.as_str()) == name));
         let cluster = Rc::new(
-            Cluster::survey(Rc::clone(&self.session), &replicas, self.login.server, self.reach.max_threads)
+            Cluster::survey(Rc::clone(&self.session), &replicas, self.login.server, self.reach.limits)
                 .await?,
         );
         self.clusters.borrow_mut().insert(key, Rc::clone(&cluster));

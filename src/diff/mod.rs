@@ -18,7 +18,7 @@ mod spool;
 
 use crate::author::{Result, Site};
 pub(crate) use database::left_out;
-pub(crate) use partition::{Comparison, Partitions, Readable};
+pub(crate) use partition::{Comparison, Partitions, Readable, Selection};
 pub(crate) use report::{Report, RowReport, SideReport, TableReport, Verdict};
 pub(crate) use rules::filter::Filter;
 pub(crate) use rules::pair::Pair;

@@ -32,6 +32,13 @@ pub(crate) enum Comparison {
     Different,
 }
 
+/// The rows of one comparison.
+pub(crate) struct Selection<'a> {
+    pub partition_id: &'a str,
+    /// It is a condition on `_part`, if the copy has only some parts of the table.
+    pub left_parts: Option<String>,
+}
+
 /// A table, which is the left side, and its copy. The copy may have further columns.
 pub(crate) struct Partitions<'a> {
     sides: Pair<Side<'a>>,
@@ -45,8 +52,8 @@ impl<'a> Partitions<'a> {
     }
 
     /// A table without parts is compared whole, whatever the id.
-    pub(crate) async fn compare(&self, id: &str) -> Result<Comparison> {
-        let plan = self.plan(id)?;
+    pub(crate) async fn compare(&self, rows: &Selection<'_>) -> Result<Comparison> {
+        let plan = self.plan(rows)?;
         let unsure = Vec::from_iter(plan.columns.iter().filter(|it| it.way == Way::Unsure));
         let read = async |(side, queries): (&Side<'_>, Queries<'_>)| {
             row(side, queries.total(now_seconds(side) + CLOCK_SECONDS), FIXED_WORDS + unsure.len() + 1).await
@@ -70,14 +77,14 @@ impl<'a> Partitions<'a> {
     /// Gives the columns that it had to leave out if the partition is equal, and otherwise its report.
     pub(crate) async fn explain(
         &self,
-        id: &str,
+        rows: &Selection<'_>,
         shown_rows: usize,
     ) -> Result<std::result::Result<Vec<String>, TableReport>> {
-        let plan = self.plan(id)?;
+        let plan = self.plan(rows)?;
         let unsure =
             Vec::from_iter(plan.columns.iter().filter(|it| it.way == Way::Unsure).map(|it| it.name.clone()));
         let ignored_columns = [unsure.clone(), plan.only_on.right.clone()].concat();
-        let options = Options { ignored_columns, shown_rows, allows_rounding: true, ..self.options(id) };
+        let options = Options { ignored_columns, shown_rows, allows_rounding: true, ..self.options(rows) };
         let subject = Subject::Tables(self.sides.each().map(|it| it.table.name.clone()));
         let mut report = super::run(self.sides.each().map(|it| it.site), &subject, &options, &|_| {}).await;
         let mut report = report.tables.pop().ok_or_else(|| Refused(report.could_not_tell.join(". ")))?;
@@ -107,9 +114,9 @@ impl<'a> Partitions<'a> {
         Ok(left == right)
     }
 
-    fn plan(&self, id: &str) -> Result<Plan<'_>> {
+    fn plan(&self, rows: &Selection<'_>) -> Result<Plan<'_>> {
         let tables = self.sides.each().map(|it| &it.table);
-        let plan = Plan::of(tables, &self.options(id), now_seconds(&self.sides.right)).map_err(Refused)?;
+        let plan = Plan::of(tables, &self.options(rows), now_seconds(&self.sides.right)).map_err(Refused)?;
         match plan.only_on.left.first() {
             Some(name) => Err(Refused(format!(
                 "{} has a new column {name}. Run the command again",
@@ -119,9 +126,9 @@ impl<'a> Partitions<'a> {
         }
     }
 
-    fn options(&self, id: &str) -> Options {
+    fn options(&self, rows: &Selection<'_>) -> Options {
         let has_parts = self.sides.left.table.storage == Storage::MergeTree;
-        Options { partition_id: has_parts.then(|| id.to_owned()), ..Options::default() }
+        Options { partition_id: has_parts.then(|| rows.partition_id.to_owned()), left_parts: rows.left_parts.clone(), ..Options::default() }
     }
 
     fn queries<'p>(&self, plan: &'p Plan<'p>) -> Pair<(&Side<'a>, Queries<'p>)> {

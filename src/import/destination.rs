@@ -2,9 +2,11 @@
 
 use super::endpoint::{Endpoint, Objects};
 use super::lock::{ImportLock, kill};
+use super::reach::Reached;
 use super::report::{Report, State, TableReport};
 use super::rules::names;
 use super::rules::plan::{Creation, Sql};
+use super::shards::Pace;
 use super::{Result, each_statement, quiet};
 use crate::author::Error::Refused;
 use crate::author::{Reach, Session};
@@ -12,29 +14,27 @@ use crate::loader::{Candidate, PLAIN_COLUMNS, Route, Target, setting_to_allow};
 use publication_protocol::sql::quoting::identifier;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::rc::Rc;
 
 pub(crate) struct Destination {
-    pub(super) endpoint: Endpoint,
+    pub(super) endpoint: Rc<Endpoint>,
+    /// It has one server of each shard.
+    pub(super) shards: Vec<Rc<Endpoint>>,
+    pub(super) pace: Pace,
     /// It is a table that does not exist, and so describes only the servers.
     pub(super) servers: Target,
     pub(super) lock: ImportLock,
 }
 
 impl Destination {
-    pub(crate) async fn connect(session: Session, servers: Target, database: &str) -> Result<Self> {
+    pub(crate) async fn connect(session: Session, servers: Target, database: &str, shard_urls: &[String], pace: Pace) -> Result<Self> {
         let reach = Reach {
             cluster: Some(servers.cluster.clone()),
             cluster_option: "--clickhouse-cluster",
+            limits: pace.limits(),
             ..Reach::default()
         };
-        let endpoint = Endpoint::connect(session, reach, database, "--url").await?;
-        if endpoint.all.servers.iter().any(|it| it.shard > 1) {
-            return Err(Refused(format!(
-                "the new cluster {} has several shards. Import into a cluster of one shard, and then add the others with the same tables. \
-                 Give each table a Distributed table, and run `rebalance` for it",
-                servers.cluster
-            )));
-        }
+        let endpoint = Rc::new(Endpoint::connect(session, reach, database, "--url").await?);
         if !endpoint.has_database(&endpoint.all).await? {
             return Err(Refused(format!(
                 "the new cluster has no database {database} on some server, or your login has no grant on it. Run CREATE DATABASE IF NOT EXISTS {}{}",
@@ -42,7 +42,11 @@ impl Destination {
                 servers.on_cluster()
             )));
         }
-        Ok(Self { endpoint, servers, lock: ImportLock::new(database) })
+        let (reachable, mut shards) = (Reached::new(&endpoint, shard_urls, "--shard-url").await?, Vec::new());
+        for replicas in endpoint.shards() {
+            shards.push(reachable.one_of(replicas).await?);
+        }
+        Ok(Self { endpoint, shards, pace, servers, lock: ImportLock::new(database) })
     }
 
     pub(crate) fn cluster(&self) -> &str {
@@ -56,21 +60,23 @@ impl Destination {
 
     /// Call it while [`Self::hold`] runs, and before anything is changed.
     pub(crate) async fn take_turn(&self, tell: &dyn Fn(&str)) -> Result<()> {
-        self.lock.take(&self.endpoint, tell).await
+        self.lock.take(&self.shards, tell).await
     }
 
     /// Ends this run's queries, which would otherwise outlive the command.
     pub(crate) async fn stop(&self) {
-        kill(&self.endpoint, &self.lock.of_own()).await;
+        let own = self.lock.of_own();
+        futures::future::join_all(self.shards.iter().map(|server| kill(server, &own))).await;
     }
 
     /// Makes working tables of an import's candidates again, apart from those that a publication may still take.
+    /// It drops the slice tables of earlier runs.
     pub(crate) async fn take_back_candidates(&self, submitted: &BTreeSet<String>) -> Result<()> {
         let objects = self.endpoint.objects().await?;
         let batches = objects
             .everywhere()
             .map(|it| &it.name)
-            .filter(|it| names::is_batch(it) && !submitted.contains(*it));
+            .filter(|it| names::is_slice(it) || (names::is_batch(it) && !submitted.contains(*it)));
         each_statement(BTreeSet::from_iter(batches), async |batch| self.drop_table(batch).await).await?;
         // A replica that has swapped has its old table under that name.
         let is_swapped = |name: &str| {
@@ -186,8 +192,13 @@ impl Destination {
                     &format!("CREATE TABLE {shown}{on_cluster} {definition}"),
                 )
             }
+            Sql::OnShards { statement, shards } => {
+                let servers = self.shards.iter().filter(|it| it.shard_of(it.server().id).is_some_and(|it| shards.contains(&it)));
+                let created = each_statement(servers, async |server| execute_allowing(server, statement).await).await;
+                (created.map(drop).map_err(|error| error.within(&format!("cannot create {name}"))), statement)
+            }
             Sql::Statement(statement) | Sql::Refresh { statement, .. } => {
-                let created = self.execute_allowing(statement).await;
+                let created = execute_allowing(&self.endpoint, statement).await;
                 (created.map_err(|error| error.within(&format!("cannot create {name}"))), statement)
             }
         };
@@ -197,23 +208,6 @@ impl Destination {
             )),
             passing => passing,
         })
-    }
-
-    /// Runs a CREATE, with whatever settings the server demands for its types.
-    async fn execute_allowing(&self, statement: &str) -> Result<()> {
-        let mut allowed = Vec::<String>::new();
-        loop {
-            // A DateTime without a time zone takes that of the session which creates it.
-            let mut settings = [PLAIN_COLUMNS, &[("session_timezone", "")]].concat();
-            settings.extend(allowed.iter().map(|it| (it.as_str(), "1")));
-            let Err(error) = self.endpoint.session().execute(statement, &settings).await else {
-                return Ok(());
-            };
-            match setting_to_allow(&error).filter(|name| allowed.iter().all(|it| it != name)) {
-                Some(name) => allowed.push(name.to_owned()),
-                None => return Err(error),
-            }
-        }
     }
 
     /// Leaves a working table that is a true copy of the target, and otherwise creates one.
@@ -250,5 +244,22 @@ impl Destination {
 
     pub(super) async fn drop_table(&self, table: &str) -> Result<()> {
         Candidate::new(self.endpoint.session(), &self.servers, &Route::Local, table).drop_table(table).await
+    }
+}
+
+/// Runs a CREATE, with whatever settings the server demands for its types.
+async fn execute_allowing(server: &Endpoint, statement: &str) -> Result<()> {
+    let mut allowed = Vec::<String>::new();
+    loop {
+        // A DateTime without a time zone takes that of the session which creates it.
+        let mut settings = [PLAIN_COLUMNS, &[("session_timezone", "")]].concat();
+        settings.extend(allowed.iter().map(|it| (it.as_str(), "1")));
+        let Err(error) = server.session().execute(statement, &settings).await else {
+            return Ok(());
+        };
+        match setting_to_allow(&error).filter(|name| allowed.iter().all(|it| it != name)) {
+            Some(name) => allowed.push(name.to_owned()),
+            None => return Err(error),
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! One end of an import: a database, the one server that its URL leads to, and that server's replicas.
+//! One end of an import: a database, the one server that a URL leads to, and that server's cluster.
 
 use super::Result;
 use super::rules::fit::{Column, Columns};
@@ -90,6 +90,15 @@ impl Endpoint {
         &self.own.servers[0]
     }
 
+    /// Gives the servers of each shard.
+    pub(super) fn shards(&self) -> Vec<&[Server]> {
+        self.all.servers.chunk_by(|a, b| a.shard == b.shard).collect()
+    }
+
+    pub(super) fn shard_of(&self, server: u64) -> Option<u32> {
+        self.all.servers.iter().find(|it| it.id == server).map(|it| it.shard)
+    }
+
     pub(super) fn address_of(&self, server: u64) -> &str {
         self.all.servers.iter().find(|it| it.id == server).map_or("a server", |it| &it.address)
     }
@@ -153,7 +162,8 @@ impl Endpoint {
         for object in others.values_mut().flatten() {
             object.is_beside_target = is_beside_target(&object.name, |target| names.contains(target));
         }
-        Ok(Objects { own: others.remove(&self.server().id).unwrap_or_default(), others })
+        let own_id = self.server().id;
+        Ok(Objects { own: others.remove(&own_id).unwrap_or_default(), own_id, others })
     }
 
     pub(super) async fn columns(&self) -> Result<Columns> {
@@ -221,20 +231,52 @@ impl Endpoint {
         Ok(all)
     }
 
+    /// Gives the checksums of the parts that were attached to a partition behind this block, in their order. A part stays listed
+    /// for some minutes after it was merged.
+    pub(super) async fn attached_after(&self, table: &String, id: &str, block: i64) -> Result<Vec<u64>> {
+        #[derive(Deserialize)]
+        struct Attached {
+            checksum: u64,
+        }
+        let select = format!(
+            "SELECT argMin(cityHash64(hash_of_all_files), level) AS checksum FROM system.parts WHERE {} AND partition_id = {} \
+             AND rows > 0 AND min_block_number > {block} AND max_block_number = min_block_number GROUP BY min_block_number ORDER BY min_block_number",
+            self.among([table]),
+            literal(id)
+        );
+        Ok(self.ask::<Attached>(&select).await?.into_iter().map(|it| it.checksum).collect())
+    }
+
+    /// The server refuses to name a port that it does not have.
+    pub(super) async fn port(&self, setting: &str) -> Result<Option<u16>> {
+        match self.ask::<Named>(&format!("SELECT toString(getServerPort('{setting}')) AS name")).await {
+            Ok(rows) => Ok(rows.first().and_then(|it| it.name.parse().ok())),
+            Err(Refused(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
     pub(super) async fn marks_of(&self, table: &String, is_open: bool) -> Result<Marks> {
         Ok(self.marks([table], |_| is_open).await?.remove(table).unwrap_or_default())
     }
 }
 
 /// The tables, views and dictionaries of a database.
+#[derive(Default)]
 pub(super) struct Objects {
     /// These are on the server of the URL.
     pub own: Vec<Object>,
+    own_id: u64,
     /// These are on each of the other servers, by its id.
     pub others: BTreeMap<u64, Vec<Object>>,
 }
 
 impl Objects {
+    /// Gives those of the server with this id.
+    pub(super) fn on(&self, server: u64) -> &[Object] {
+        if server == self.own_id { &self.own } else { self.others.get(&server).map_or(&[], Vec::as_slice) }
+    }
+
     pub(super) fn get(&self, name: &str) -> Option<&Object> {
         self.own.iter().find(|it| it.name == name)
     }

@@ -12,6 +12,7 @@ use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::canonical::Canonical;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 use tokio::time::MissedTickBehavior;
 
@@ -60,7 +61,8 @@ impl ImportLock {
     }
 
     /// Refuses if another run is alive. Then it ends the INSERTs that killed runs have left, and waits for them.
-    pub(super) async fn take(&self, new: &Endpoint, tell: &dyn Fn(&str)) -> Result<()> {
+    pub(super) async fn take(&self, shards: &[Rc<Endpoint>], tell: &dyn Fn(&str)) -> Result<()> {
+        let new = &shards[0];
         let (first, mut beats, mut has_told) = (self.others(new).await?, BTreeSet::new(), false);
         let (mut others, mut wait) = (first.clone(), Wait::every_ms(POLL_MS));
         while !others.is_empty() {
@@ -77,7 +79,9 @@ impl ImportLock {
                 if !std::mem::replace(&mut has_told, true) {
                     tell(&format!("Ending the INSERT of an earlier run, with the query id {}.", others[0]));
                 }
-                kill(new, &format!("{} AND endsWith(query_id, '{COPY}')", self.of_others())).await;
+                for server in shards {
+                    kill(server, &format!("{} AND endsWith(query_id, '{COPY}')", self.of_others())).await;
+                }
             }
             wait.pause().await;
             others = self.others(new).await?;

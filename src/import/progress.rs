@@ -53,7 +53,7 @@ impl Progress {
             "SELECT Settings['log_comment'] AS table, read_rows FROM system.processes WHERE {}",
             destination.lock.of_own()
         );
-        let running = destination.endpoint.ask::<Running>(&select).await.unwrap_or_default();
+        let running = destination.endpoint.all.ask::<Running>(&select).await.unwrap_or_default().into_values().flatten();
         let mut tables = self.tables.borrow().clone();
         for Running { table, read_rows } in running {
             tables.entry(table).and_modify(|it| it.done = it.all.min(it.done + read_rows / 3 * 2));

@@ -5,14 +5,15 @@ use super::endpoint::{Endpoint, POLL_MS};
 use super::fetches::Patience;
 use super::rules::object::Object;
 use super::rules::writers::{Statement, how_to_stop};
+use super::source::Source;
 use crate::author::Error::Refused;
 use crate::wait::Wait;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::quoting::literal;
 use std::collections::BTreeSet;
 
-/// Returns once the server of the URL has every row of these tables, and nothing more is coming. It does not wait for merges.
-pub(super) async fn wait(source: &Endpoint, tables: &BTreeSet<String>, patience: Patience<'_>) -> Result<()> {
+/// Returns once the servers that are read have every row of these tables, and nothing more is coming. It does not wait for merges.
+pub(super) async fn wait(source: &Source, tables: &BTreeSet<String>, patience: Patience<'_>) -> Result<()> {
     let Patience { limit, tell } = patience;
     let (mut wait, mut clear_looks, mut has_told) = (Wait::every_ms(POLL_MS), 0, false);
     let late = |what: &str| {
@@ -23,7 +24,7 @@ pub(super) async fn wait(source: &Endpoint, tables: &BTreeSet<String>, patience:
     };
     // Rows can pass from one place to the next between two reads, so one look is not enough.
     while clear_looks < 2 {
-        let pending = Vec::from_iter(pending(source, tables).await?).join("; ");
+        let pending = Vec::from_iter(pending(&source.endpoint, tables).await?).join("; ");
         if pending.is_empty() {
             clear_looks += 1;
             continue;
@@ -37,15 +38,16 @@ pub(super) async fn wait(source: &Endpoint, tables: &BTreeSet<String>, patience:
         clear_looks = 0;
         wait.pause().await;
     }
-    source.fetched(&source.own, tables, patience).await?.map_or(Ok(()), |why| Err(Refused(why)))
+    source.behind(tables, patience).await?.map_or(Ok(()), |why| Err(Refused(why)))
 }
 
 /// Says what would keep [`wait`] from ending even when all writers have stopped.
 pub(super) async fn stuck(
-    source: &Endpoint,
+    source: &Source,
     tables: &BTreeSet<String>,
     patience: Patience<'_>,
 ) -> Result<Vec<String>> {
+    let (behind, source) = (source.behind(tables, patience).await?, &source.endpoint);
     let objects = source.objects().await?;
     let inlets = objects.inlets(&source.database, tables);
     let among = source.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
@@ -64,7 +66,6 @@ pub(super) async fn stuck(
             format!("on the source, {name} cannot send the rows in its queue, as system.distribution_queue shows. Remove that cause")
         }));
     }
-    let behind = source.fetched(&source.own, tables, patience).await?;
     stuck.extend(
         behind.map(|why| {
             format!("on the source, {why}. Remove that cause, or give --from-url another replica")

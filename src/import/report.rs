@@ -33,6 +33,9 @@ pub(crate) struct Report {
     pub diff: Option<String>,
     /// It is how long the writers were stopped, or before that how long the changed partitions took.
     pub pause_seconds: f64,
+    /// It is how long the writers would have to stop, as the run expected before that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub estimated_pause_seconds: Option<f64>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
@@ -59,6 +62,9 @@ pub(crate) struct TableReport {
     pub partitions: usize,
     pub copied_partitions: usize,
     pub compared_partitions: usize,
+    /// A row counts each time that this run has copied it.
+    pub copied_rows: u64,
+    pub copied_rows_in_pause: u64,
     /// The source still shows these rows, but the TTL deletes them from the new table.
     pub expired_rows: u64,
     /// These columns seemed to differ, but another order of merges would explain that.
@@ -66,6 +72,9 @@ pub(crate) struct TableReport {
     /// Its sums of floats are equal only apart from their rounding.
     #[serde(skip)]
     pub is_rounded: bool,
+    /// This pass has copied rows of it that are newer than its first copy.
+    #[serde(skip)]
+    pub is_repeated: bool,
     /// It is how long its changed partitions took.
     pub seconds: f64,
     /// It is the `diff` of a partition that differed twice.

@@ -1,78 +1,75 @@
 //! The old database. It is only read: by the command over HTTP, and by a new server over the native protocol.
 
 use super::Result;
-use super::endpoint::{Endpoint, Named, Objects, reached};
-use super::rules::address::{Address, Host, Ports};
+use super::endpoint::{Endpoint, Objects};
+use super::fetches::Patience;
+use super::rules::address::Host;
 use super::rules::object::Object;
-use crate::author::Error::{self, Refused};
+use super::shards::{self, Pace, Shard};
+use crate::author::Error::Refused;
 use crate::author::{Reach, Session};
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::identity::is_beside_target;
 use serde::Deserialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 /// An older server has no list of its detached tables.
 const LISTS_DETACHED: [u32; 2] = [24, 8];
 /// 24.8 also lists each table that was renamed or dropped as detached, and SHOW CREATE then fails with one of these.
 const NO_SUCH_TABLE: [&str; 2] = ["CANNOT_GET_CREATE_TABLE_QUERY", "UNKNOWN_TABLE"];
-const OF_PORT: &str =
-    "Pass --from-address with the native port of the server of --from-url, as the new servers reach it";
-const OF_CERTIFICATE: &str = "The new servers do not accept the source's certificate. Pass --from-address with a name that the certificate has, \
-    and give them its CA in openSSL.client.caConfig";
 
 /// How the user has named the source.
 pub(crate) struct Origin {
     pub session: Session,
-    pub is_secure: bool,
     pub cluster: Option<String>,
     pub database: String,
-    pub host: Host,
+    /// It is empty, or has the native address of one server for each shard.
+    pub addresses: Vec<Host>,
+    pub shard_urls: Vec<String>,
 }
 
 pub(super) struct Source {
-    pub endpoint: Endpoint,
-    pub address: Address,
-    /// It is the new server, whose statements can name the source's login.
-    pub puller: Session,
-    /// These are the settings of a read that both servers know.
-    pub settings: String,
+    pub endpoint: Rc<Endpoint>,
+    pub shards: Vec<Shard>,
+}
+
+/// The Keeper path of each replicated table on each server, by the server's id.
+pub(super) type Replicas = BTreeMap<u64, Vec<Replica>>;
+
+#[derive(Deserialize)]
+pub(super) struct Replica {
+    pub table: String,
+    pub keeper_path: String,
+    active_replicas: usize,
 }
 
 impl Source {
-    /// Refuses a source that cannot be imported into `new` at all.
-    pub(super) async fn connect(origin: Origin, new: &Endpoint) -> Result<Self> {
-        let reach = Reach {
-            cluster: origin.cluster,
-            cluster_option: "--from-clickhouse-cluster",
-            ..Reach::default()
-        };
-        let endpoint = Endpoint::connect(origin.session, reach, &origin.database, "--from-url").await?;
-        check_beside(&endpoint, new)?;
+    /// `new` has one server of each new shard. Refuses a source that cannot be imported into them at all.
+    pub(super) async fn connect(origin: Origin, new: &[Rc<Endpoint>], pace: Pace) -> Result<Self> {
+        let Origin { session, cluster, database, addresses, shard_urls } = origin;
+        let reach =
+            Reach { cluster, cluster_option: "--from-clickhouse-cluster", limits: pace.limits(), ..Reach::default() };
+        let endpoint = Rc::new(Endpoint::connect(session, reach, &database, "--from-url").await?);
+        check_beside(&endpoint, &new[0])?;
         if !endpoint.has_database(&endpoint.own).await? {
             return Err(Refused(format!(
-                "the source has no database {}, or your login has no grant on it. If it has another name there, pass --from-database",
-                endpoint.database
+                "the source has no database {database}, or your login has no grant on it. If it has another name there, pass --from-database"
             )));
         }
-        let ports = Ports {
-            plain: port(&endpoint, "tcp_port").await?,
-            secure: port(&endpoint, "tcp_port_secure").await?,
-        };
-        let known = BTreeSet::from_iter(new.own.settings.split(", "));
-        let source = Self {
-            address: origin.host.address(ports, origin.is_secure).map_err(Refused)?,
-            puller: new.session().with_login_of(endpoint.session()),
-            settings: Vec::from_iter(endpoint.own.settings.split(", ").filter(|it| known.contains(it)))
-                .join(", "),
-            endpoint,
-        };
-        source.check_address().await?;
-        Ok(source)
+        let shards = shards::pair(&endpoint, new, &addresses, &shard_urls, pace).await?;
+        Ok(Self { endpoint, shards })
     }
 
-    /// Gives a table of the source for a statement of [`Self::puller`].
-    pub(super) fn remote(&self, database: &str, table: &str) -> String {
-        self.address.table(database, table, "{user:String}")
+    /// Gives the shard of the server of the URL.
+    pub(super) fn own_shard(&self) -> &Shard {
+        self.shards.iter().find(|it| Rc::ptr_eq(&it.old, &self.endpoint)).unwrap_or(&self.shards[0])
+    }
+
+    /// Waits until the server that is read in each shard has fetched these tables. Says which has not.
+    pub(super) async fn behind(&self, tables: &BTreeSet<String>, patience: Patience<'_>) -> Result<Option<String>> {
+        let each = self.shards.iter().map(|it| it.old.fetched(&it.old.own, tables, patience));
+        Ok(futures::future::try_join_all(each).await?.into_iter().flatten().next())
     }
 
     pub(super) fn warning(&self) -> Option<String> {
@@ -111,96 +108,79 @@ impl Source {
         Ok(detached)
     }
 
-    async fn check_address(&self) -> Result<()> {
-        let address = &self.address.text;
-        let servers =
-            reached(&self.puller, &self.remote("system", "merge_tree_settings"), &self.settings).await;
-        if let Err(error) = &servers {
-            // If both servers answer the command itself, a repeat will not help.
-            self.endpoint.has_database(&self.endpoint.own).await?;
-            self.puller.execute("SELECT 1", &[]).await?;
-            let cause = Vec::from_iter(
-                error.to_string().lines().filter(|it| !it.is_empty()).take(2).map(str::to_owned),
-            )
-            .join(" ");
-            return Err(Refused(format!(
-                "the new server cannot read from {address}: {}\n{}",
-                cause.trim_end_matches(" Log:"),
-                if error.to_string().to_lowercase().contains("certificate") {
-                    OF_CERTIFICATE
-                } else {
-                    OF_PORT
-                }
-            )));
-        }
-        if servers? == BTreeSet::from([self.endpoint.server().id.to_string()]) {
-            return Ok(());
-        }
-        Err(Refused(format!("{address} does not always lead to the same server as --from-url. {OF_PORT}")))
-    }
-
-    /// Gives a refusal for each table that has rows which the server of the URL does not get. `is_wanted` tells those that must move.
-    pub(super) async fn separate_copies(
-        &self,
-        objects: &Objects,
-        is_wanted: impl Fn(&Object) -> bool,
-    ) -> Result<Vec<String>> {
-        #[derive(Deserialize)]
-        struct Replica {
-            table: String,
-            keeper_path: String,
-            active_replicas: usize,
-        }
+    pub(super) async fn replicas(&self) -> Result<Replicas> {
         let select = format!(
             "SELECT table, zookeeper_path AS keeper_path, active_replicas FROM system.replicas WHERE database = {}",
             literal(&self.endpoint.database)
         );
-        let replicas = self.endpoint.all.ask::<Replica>(&select).await?;
-        let of = |server: u64, table: &str| replicas.get(&server)?.iter().find(|it| it.table == table);
-        let (own, mut refusals) = (self.endpoint.server().id, Vec::new());
-        for (server, others) in &objects.others {
-            for object in others.iter().filter(|it| is_wanted(it)) {
-                let (name, store) = (&object.name, object.store(others));
-                let own_replica = objects.store(name).and_then(|it| of(own, &it.name));
-                if (store.is_merge_tree() || store.is_log())
-                    && store.has_rows()
-                    && own_replica
-                        .zip(of(*server, &store.name))
-                        .is_none_or(|(own, other)| own.keeper_path != other.keeper_path)
-                {
-                    refusals.push(format!(
-                        "{name} has a separate copy with rows on {}, which would be left behind. Insert the rows that the server of \
-                         --from-url lacks there, and empty the other copy. Or pass --skip {name}",
-                        self.endpoint.address_of(*server)
-                    ));
+        self.endpoint.all.ask(&select).await
+    }
+
+    /// Gives a refusal for each table that has rows which the import does not read. `is_wanted` tells those that must move.
+    pub(super) fn separate_copies(
+        &self,
+        objects: &Objects,
+        replicas: &Replicas,
+        is_wanted: impl Fn(&Object) -> bool,
+    ) -> Vec<String> {
+        let path = |server: u64, name: &str| keeper_path(objects, replicas, server, name);
+        let mut refusals = Vec::new();
+        for (shard, servers) in self.shards.iter().zip(self.endpoint.shards()) {
+            let read = shard.old.server().id;
+            for server in servers {
+                let all = objects.on(server.id);
+                for object in all.iter().filter(|it| is_wanted(it)) {
+                    let (name, store) = (&object.name, object.store(all));
+                    let is_read = server.id == read || path(read, name).is_some_and(|it| Some(it) == path(server.id, name));
+                    if !(store.is_merge_tree() || store.is_log()) || !store.has_rows() {
+                        continue;
+                    }
+                    if !is_read {
+                        let reader = match self.shards.len() {
+                            1 => "the server of --from-url",
+                            _ => self.endpoint.address_of(read),
+                        };
+                        refusals.push(format!(
+                            "{name} has a separate copy with rows on {}, which would be left behind. Insert the rows that {reader} \
+                             lacks there, and empty the other copy. Or pass --skip {name}",
+                            server.address
+                        ));
+                    } else if server.id == read && objects.get(name).is_none() {
+                        refusals.push(format!(
+                            "{name} has rows on {}, but the server of --from-url lacks it. Give --from-url a server that has it, or pass --skip {name}",
+                            server.address
+                        ));
+                    }
                 }
             }
+            let wanted = objects.on(read).iter().filter(|it| is_wanted(it));
+            let unseen = wanted.filter_map(|it| replica(objects, replicas, read, &it.name)).find_map(|own| {
+                let seen = replicas.values().flatten().filter(|it| it.keeper_path == own.keeper_path).count();
+                (own.active_replicas > seen).then_some((own, seen))
+            });
+            refusals.extend(unseen.map(|(Replica { table, active_replicas, .. }, seen)| {
+                format!(
+                    "{table} has {active_replicas} replicas, but the source's cluster has {seen} servers with it, so some writers cannot be seen. \
+                     Pass --from-clickhouse-cluster with a cluster of all replicas"
+                )
+            }));
         }
-        let unseen = objects
-            .own
-            .iter()
-            .filter(|it| is_wanted(it))
-            .filter_map(|it| of(own, &it.store(&objects.own).name));
-        if let Some(Replica { table, active_replicas, .. }) =
-            unseen.into_iter().find(|it| it.active_replicas > replicas.len())
-        {
-            refusals.push(format!(
-                "{table} has {active_replicas} replicas, but the source's cluster has {} servers, so some writers cannot be seen. \
-                 Pass --from-clickhouse-cluster with a cluster of all replicas",
-                replicas.len()
-            ));
-        }
-        Ok(refusals)
+        refusals
     }
 }
 
+fn replica<'a>(objects: &Objects, replicas: &'a Replicas, server: u64, name: &str) -> Option<&'a Replica> {
+    let all = objects.on(server);
+    let store = all.iter().find(|it| it.name == name)?.store(all);
+    replicas.get(&server)?.iter().find(|it| it.table == store.name)
+}
+
+/// Gives that of a table, or of a view's inner table, on one server.
+pub(super) fn keeper_path<'a>(objects: &Objects, replicas: &'a Replicas, server: u64, name: &str) -> Option<&'a str> {
+    replica(objects, replicas, server, name).map(|it| it.keeper_path.as_str())
+}
+
 fn check_beside(source: &Endpoint, new: &Endpoint) -> Result<()> {
-    if source.all.servers.iter().any(|it| it.shard > 1) {
-        return Err(Refused(
-            "the source has several shards, and an import takes one. Gather the rows in a database of one shard first. Name it with \
-             --from-database, and a cluster of only that shard's replicas with --from-clickhouse-cluster".to_owned(),
-        ));
-    }
     if source.database == new.database && new.all.servers.iter().any(|it| it.id == source.server().id) {
         return Err(Refused(
             "--from-url leads to the new cluster itself. Give it the URL of the old one".to_owned(),
@@ -214,13 +194,4 @@ fn check_beside(source: &Endpoint, new: &Endpoint) -> Result<()> {
             other.address, other.zone
         )))
     })
-}
-
-/// The server refuses to name a port that it does not have.
-async fn port(endpoint: &Endpoint, setting: &str) -> Result<Option<u16>> {
-    match endpoint.ask::<Named>(&format!("SELECT toString(getServerPort('{setting}')) AS name")).await {
-        Ok(rows) => Ok(rows.first().and_then(|it| it.name.parse().ok())),
-        Err(Error::Refused(_)) => Ok(None),
-        Err(error) => Err(error),
-    }
 }

@@ -232,6 +232,17 @@ impl Target {
             .is_some_and(|it| it.is_copy_of(&self.definition)))
     }
 
+    /// Gives what follows the name in the CREATE of a table like it, with these settings. It is none if a secret is hidden in it.
+    pub(crate) fn definition_with(&self, settings: &[(&str, &str)]) -> Option<String> {
+        let mut shape = self.definition.shape().ok().filter(|_| !self.definition.has_secret())?;
+        for (name, value) in settings {
+            shape.remove_setting(name);
+            shape.add_setting(name, value);
+        }
+        let engine = Engine::of_table(&self.definition.engine_full, &self.definition.uuid);
+        Some(shape.sql_beside(&engine, self.in_replicated_database))
+    }
+
     /// `serverUUID()` of each replica.
     pub(crate) fn servers(&self) -> impl Iterator<Item = &str> {
         self.replicas.iter().chain(&self.others).map(|replica| replica.server.as_str())

@@ -86,7 +86,7 @@ impl Shape {
     }
 
     /// Leaves a value that the table has already.
-    pub(crate) fn add_setting(&mut self, name: &str, value: &str) {
+    pub fn add_setting(&mut self, name: &str, value: &str) {
         let present = self.get("SETTINGS");
         if !self.settings().contains_key(name) {
             let comma = if present.is_empty() { "" } else { ", " };
@@ -94,7 +94,7 @@ impl Shape {
         }
     }
 
-    pub(crate) fn remove_setting(&mut self, name: &str) {
+    pub fn remove_setting(&mut self, name: &str) {
         let mut settings = self.key("SETTINGS");
         settings.retain(|it| !it.starts_with(&format!("{name} = ")));
         self.set("SETTINGS", settings.join(", "));

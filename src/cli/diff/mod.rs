@@ -8,7 +8,7 @@ use super::exit::{self, COULD_NOT_TELL, REFUSED, usage_error};
 use super::failure::Stop;
 use super::output::{Format, note, tell};
 use super::publish::{Connection, Login, redraw};
-use crate::author::{Error, Reach, Session, Site};
+use crate::author::{Error, Limits, Reach, Session, Site};
 use crate::diff::{self, Filter, Options, Pair, Report, Subject, Verdict};
 use crate::wait::Wait;
 use clap::ValueHint;
@@ -186,7 +186,7 @@ async fn compare(
     let reach = |cluster: &Option<String>, cluster_option| Reach {
         cluster: cluster.clone().filter(|it| !it.is_empty()),
         is_local: args.local,
-        max_threads: args.max_threads,
+        limits: Limits { threads: args.max_threads, bytes_per_second: None },
         cluster_option,
         instead: ", or read only this server with --local",
     };
@@ -207,6 +207,7 @@ async fn compare(
         allows_rounding: args.allow_rounding,
         shown_rows: args.show.unwrap_or(by_default).into(),
         partition_id: None,
+        left_parts: None,
     };
     let step = RefCell::new(String::new());
     let begins = |text: &str| text.clone_into(&mut step.borrow_mut());

@@ -11,7 +11,8 @@ pub(super) fn command(args: &Args, cluster: &str, import: &Import<'_>) -> String
     if args.names().1.is_none() {
         options.extend(import.left_out().iter().map(|table| ("--skip", Some(table.clone()))));
     }
-    let columns = BTreeSet::from_iter(import.reports().flat_map(|it| &it.not_compared));
+    let reports = import.reports();
+    let columns = BTreeSet::from_iter(reports.iter().flat_map(|it| &it.not_compared));
     options.extend(columns.into_iter().map(|column| ("--ignore-column", Some(column.clone()))));
     let given =
         options.into_iter().filter_map(|(option, value)| Some((option, value.filter(|it| !it.is_empty())?)));
@@ -19,6 +20,6 @@ pub(super) fn command(args: &Args, cluster: &str, import: &Import<'_>) -> String
         "publication-operator diff {}{}{}",
         args.subject.written(),
         String::from_iter(given.map(|(option, value)| format!(" {option} {}", shell_word(&value)))),
-        if import.reports().any(|it| it.is_rounded) { " --allow-rounding" } else { "" }
+        if reports.iter().any(|it| it.is_rounded) { " --allow-rounding" } else { "" }
     )
 }

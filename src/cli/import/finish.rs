@@ -22,22 +22,24 @@ impl Run<'_> {
             return Ok(REFUSED);
         }
         import.await_source().await?;
+        self.estimate(import).await?;
         // Whoever stops the writers should know of an approval first.
         self.report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
         self.report.told_warnings = self.report.warnings.len();
-        let stopped = self.stop_writers(import).await?;
+        let pause = screen::pause(self.report, import.reports().iter().map(|it| &**it));
+        let stopped = import.keep_up(self.stop_writers(&pause)).await?;
         let code = self.switch(import, &written_before).await;
         self.report.pause_seconds = stopped.elapsed().as_secs_f64();
         code
     }
 
     /// Gives the time since which they have been stopped.
-    async fn stop_writers(&self, import: &Import<'_>) -> Result<Instant, Stop> {
+    async fn stop_writers(&self, pause: &str) -> Result<Instant, Stop> {
         let Some(command) = self.args.stop_writers.clone() else {
             if self.args.yes {
                 return Ok(self.begun);
             }
-            note(&screen::pause(import.reports()));
+            note(pause);
             let question = "Stop the source's writers now. Type yes when they have stopped: ";
             // A slip such as `y` does not end the command, because by now the writers may have stopped.
             loop {
@@ -56,7 +58,7 @@ impl Run<'_> {
                 }
             }
         };
-        note("Stopping the writers.");
+        note(&format!("{pause}\nStopping the writers."));
         let (begun, (sender, ended)) = (Instant::now(), tokio::sync::oneshot::channel());
         // Standard output is for the report. Neither a signal nor the end of the program waits for this thread.
         std::thread::spawn(move || {

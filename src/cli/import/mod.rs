@@ -11,13 +11,13 @@ use super::diff::{Name, OTHER, Source};
 use super::exit::{self, COULD_NOT_TELL, REFUSED, usage_error};
 use super::failure::Stop;
 use super::output::{Format, note, tell};
-use super::publish::{Connection, Place};
+use super::publish::{self, Connection, Place};
 use super::submit::{self, Kube, duration};
 use super::target::{qualified, reference};
 use crate::api::ClusterRef;
 use crate::author::Session;
 use crate::import::{
-    Destination, Ending, Host, Import, ImportOptions, Origin, Patience, Progress, Report, Risk, Scope,
+    Destination, Ending, Host, Import, ImportOptions, Origin, Pace, Patience, Progress, Report, Risk, Scope,
 };
 use publications::Publications;
 use std::collections::BTreeSet;
@@ -29,6 +29,7 @@ pub(super) const EXIT_CODES: &str = "Exit code: 0 done, 1 refused or a writer we
     3 could not tell or interrupted, 4 a publication is Blocked.";
 const TABLES: &str = "Tables";
 const FINISH: &str = "With --finish";
+const PACE: &str = "Pace";
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -62,12 +63,21 @@ pub(super) struct Args {
     /// Do not ask, because the writers have stopped already.
     #[arg(short, long, requires = "finish", help_heading = FINISH)]
     yes: bool,
-    /// Wait this long for the source's last rows, for a refresh, and for a replica that does not get on.
+    /// Wait this long for the source's last rows, for a refresh, and for a replica that does not get on. It is also the longest pause that a source which changes too fast may need.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m", help_heading = FINISH)]
     wait: Duration,
     /// Stop following the publications after this long, with exit code 2. They continue.
     #[arg(long, value_name = "DURATION", value_parser = duration, help_heading = FINISH)]
     timeout: Option<Duration>,
+    /// Limit the threads that the copy and the comparison use on each shard together. By default, four statements run at once.
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=1024), help_heading = PACE)]
+    max_threads: Option<u32>,
+    /// Limit the uncompressed bytes that the copy and the comparison read on each shard, such as 100Mi.
+    #[arg(long, value_name = "BYTES", value_parser = publish::bytes, help_heading = PACE)]
+    max_bytes_per_second: Option<u64>,
+    /// A partition of at most this many uncompressed bytes is copied whole when it changes. Tests lower it.
+    #[arg(long, value_name = "BYTES", value_parser = publish::bytes, default_value = "16Mi", hide = true)]
+    slice_bytes: u64,
     /// The PublicationCluster. Defaults to the only one that the namespace may use.
     #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
     cluster: Option<ClusterRef>,
@@ -79,9 +89,15 @@ pub(super) struct Args {
     output: Format,
     #[command(flatten)]
     from: Source,
-    /// That server's native port, as the new servers reach it. Defaults to the URL's host, with TLS if the URL has it.
+    /// That server's native port, as the new servers reach it. Defaults to the URL's host, with TLS if the URL has it. With shards, give it once for each, in their order.
     #[arg(long, env = "CLICKHOUSE_FROM_ADDRESS", hide_env_values = true, value_name = "HOST[:PORT]", value_parser = Host::parse, help_heading = OTHER)]
-    from_address: Option<Host>,
+    from_address: Vec<Host>,
+    /// A server of another shard of the source, if its name in system.clusters does not lead there from here. Can be repeated.
+    #[arg(long, value_name = "URL", help_heading = OTHER)]
+    from_shard_url: Vec<String>,
+    /// A server of another new shard, if its name in system.clusters does not lead there from here. Can be repeated.
+    #[arg(long, value_name = "URL")]
+    shard_url: Vec<String>,
     #[command(flatten)]
     connection: Connection,
     #[command(flatten)]
@@ -123,19 +139,13 @@ impl Args {
             ));
         }
         let session = self.from.session().ok_or_else(|| refused("name the source with --from-url"))??;
-        let host = match &self.from_address {
-            Some(host) => host.clone(),
-            None => Host::parse(session.label())
-                .map_err(|_| refused("name the source's native port with --from-address"))?
-                .without_port(),
-        };
         let (database, table) = self.names();
         let origin = Origin {
-            is_secure: self.from.url().is_some_and(|it| it.to_ascii_lowercase().starts_with("https:")),
             cluster: stated(self.from.from_clickhouse_cluster.as_ref()),
             database: stated(self.from.from_database.as_ref()).unwrap_or_else(|| database.to_owned()),
             session,
-            host,
+            addresses: self.from_address.clone(),
+            shard_urls: self.from_shard_url.clone(),
         };
         let scope = Scope {
             table: table.map(str::to_owned),
@@ -144,7 +154,7 @@ impl Args {
         };
         // A scheduler keeps standard error in its log, where no row value belongs.
         let with_values = can_ask && std::io::stderr().is_terminal() && std::io::stdout().is_terminal();
-        Ok(Some(ImportOptions { origin, scope, accepted: self.accept.clone(), with_values }))
+        Ok(Some(ImportOptions { origin, scope, accepted: self.accept.clone(), with_values, finishes: self.finish, writers_have_stopped: self.yes && self.stop_writers.is_none(), small_bytes: self.slice_bytes }))
     }
 }
 
@@ -201,7 +211,8 @@ async fn run(
     // No table has an empty name, so this finds only the servers.
     let servers =
         Place { client, namespace, cluster: &cluster, database }.read(&args.connection, &session, "").await?;
-    let destination = Destination::connect(session, servers, database).await?;
+    let pace = Pace { max_threads: args.max_threads, max_bytes_per_second: args.max_bytes_per_second };
+    let destination = Destination::connect(session, servers, database, &args.shard_url, pace).await?;
     kube.catch_signals(None)?;
     let (progress, publications) = (Progress::default(), Publications::new(args, kube.clone(), cluster));
     let mut run = Run {
@@ -274,7 +285,20 @@ impl<'a> Run<'a> {
             note(step);
             screen::beside(self.progress, self.destination, import.catch_up()).await?;
         }
-        if self.args.finish { self.finish(import).await } else { self.end(Ending::Copied) }
+        if self.args.finish {
+            return self.finish(import).await;
+        }
+        self.estimate(import).await?;
+        import.put_away_slices().await?;
+        self.end(Ending::Copied)
+    }
+
+    /// Catches up until the pause would be short, and says how long it would be.
+    async fn estimate(&mut self, import: &mut Import<'_>) -> Result<(), Stop> {
+        screen::beside(self.progress, self.destination, import.shorten_the_pause()).await?;
+        self.report.warnings.extend(import.whole_partitions());
+        self.report.estimated_pause_seconds = Some(import.estimate());
+        Ok(())
     }
 
     async fn cancel(&mut self) -> Result<u8, Stop> {

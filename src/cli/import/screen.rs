@@ -64,7 +64,7 @@ pub(super) fn report(report: &Report, is_dry_run: bool) -> String {
     }
     blocks.extend(match report.result {
         Ending::Planned => Some("Dry run: nothing was changed.\n".to_owned()),
-        Ending::Copied => Some(format!("{}\nNothing is published yet. Repeat this command at any time, or add --finish.\n", pause(&report.tables))),
+        Ending::Copied => Some(format!("{}\nNothing is published yet. Repeat this command at any time, or add --finish.\n", pause(report, &report.tables))),
         Ending::Finished => Some(format!(
             "The imported tables have the source's rows on every replica{}.{} The writers were stopped for {}.\n{}{}",
             if report.tables.iter().any(|it| it.expired_rows > 0) { ", except those that are past their TTL" } else { "" },
@@ -136,18 +136,10 @@ fn tables(tables: &[TableReport]) -> String {
 }
 
 /// Says how long the writers would have to stop, and for which tables.
-pub(super) fn pause<'a>(tables: impl IntoIterator<Item = &'a TableReport>) -> String {
-    let tables = Vec::from_iter(tables);
-    let count = tables.iter().filter(|it| it.state == State::Copied && it.rows > 0).count();
-    let publications = format!("while {count} table(s) are published, which takes roughly a second for each");
-    match changed(tables) {
-        Some(changed) => {
-            format!("{changed} The writers would stop for about that long, and also {publications}.")
-        }
-        None => {
-            format!("No partition has changed since it was copied. The writers would stop {publications}.")
-        }
-    }
+pub(super) fn pause<'a>(report: &Report, tables: impl IntoIterator<Item = &'a TableReport>) -> String {
+    let changed = changed(tables).unwrap_or_else(|| "No partition has changed since it was copied.".to_owned());
+    let time = Duration::from_secs_f64(report.estimated_pause_seconds.unwrap_or_default().round());
+    format!("{changed} The writers would stop for about {}, with the publications.", rounded(time))
 }
 
 fn changed<'a>(tables: impl IntoIterator<Item = &'a TableReport>) -> Option<String> {

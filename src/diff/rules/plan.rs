@@ -50,6 +50,8 @@ pub(crate) struct Options {
     pub shown_rows: usize,
     /// Only this partition is read, so FINAL does not see the others.
     pub partition_id: Option<String>,
+    /// It is a condition on `_part` for the left side.
+    pub left_parts: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
@@ -91,6 +93,7 @@ pub(in crate::diff) struct Plan<'a> {
     pub key: Vec<String>,
     pub(super) filter: Option<Filter>,
     pub(super) partition_id: Option<String>,
+    pub(super) left_parts: Option<String>,
     /// New rows are expected at the recent values of this column. It is set only if they are allowed.
     pub(super) time_column: Option<String>,
     /// It also compares the rows that expire within the hour.
@@ -130,6 +133,7 @@ impl<'a> Plan<'a> {
             key: options.key.clone(),
             filter: options.filter.as_ref().map(|it| it.for_both(tables, now_seconds)),
             partition_id: options.partition_id.clone(),
+            left_parts: options.left_parts.clone(),
             time_column: None,
             is_strict: false,
             allows_rounding: options.allows_rounding,

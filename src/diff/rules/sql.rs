@@ -181,6 +181,7 @@ impl<'a> Queries<'a> {
                 .iter()
                 .flat_map(|it| it.conditions(table, &qualified(&table.name)))
                 .chain(plan.partition_id.iter().map(|id| format!("_partition_id = {}", literal(id))))
+                .chain(plan.left_parts.clone().filter(|_| self.is_left))
                 .chain(emptied(table).map(|it| format!("identity(NOT ({it}))")))
                 .collect(),
             ..Select::default()

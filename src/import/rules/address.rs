@@ -40,7 +40,7 @@ impl Host {
         if is_plain { Ok(Self { name: name.to_owned(), port }) } else { Err(wrong) }
     }
 
-    pub(crate) fn without_port(self) -> Self {
+    pub(in crate::import) fn without_port(self) -> Self {
         Self { port: None, ..self }
     }
 

@@ -83,6 +83,10 @@ impl Schema<'_> {
                 ". DETACH keeps its views from taking the rows twice. Run ATTACH last, even if the INSERT fails"
             }
         };
-        by_hand(&format!("{reason}{advice}"), statements)
+        let shards = match self.is_sharded && engine != "KeeperMap" {
+            true => ". The INSERT reads one shard, so give it the address of the source's shard in each new one",
+            false => "",
+        };
+        by_hand(&format!("{reason}{shards}{advice}"), statements)
     }
 }

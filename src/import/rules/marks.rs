@@ -4,7 +4,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 
 /// A row of `system.parts`, in the order of [`Part::FIELDS`].
-#[derive(Debug, Clone, Copy, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, Deserialize)]
 pub(in crate::import) struct Part {
     first_block: i64,
     last_block: i64,
@@ -13,14 +13,42 @@ pub(in crate::import) struct Part {
     mutation: u64,
     checksum: u64,
     rows: u64,
+    bytes: u64,
+    is_recent: bool,
 }
 
 impl Part {
     pub(in crate::import) const FIELDS: &str = "min_block_number, max_block_number, level, \
-        toUInt64(if(data_version = min_block_number, 0, data_version)), cityHash64(hash_of_all_files), rows";
+        toUInt64(if(data_version = min_block_number, 0, data_version)), cityHash64(hash_of_all_files), rows, \
+        greatest(bytes_on_disk, data_uncompressed_bytes), toBool(modification_time > now() - 600)";
 
     fn covers(&self, other: &Self) -> bool {
         self.first_block <= other.first_block && other.last_block <= self.last_block
+    }
+}
+
+/// The parts whose first block number is above `after`, and at most `last`. A merge changes names, but not this number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::import) struct Blocks {
+    pub after: i64,
+    pub last: i64,
+}
+
+impl Blocks {
+    pub(in crate::import) const ALL: Self = Self { after: i64::MIN, last: i64::MAX };
+
+    pub(in crate::import) fn with_earlier(self) -> Self {
+        Self { last: self.last, ..Self::ALL }
+    }
+
+    pub(in crate::import) fn later(self) -> Self {
+        Self { after: self.last, ..Self::ALL }
+    }
+
+    /// Gives SQL that selects whole parts, and so applies before FINAL.
+    pub(in crate::import) fn condition(self) -> Option<String> {
+        let (first, last) = (self.after.max(-1).saturating_add(1), self.last);
+        (self != Self::ALL).then(|| format!("toInt64(splitByChar('_', _part)[2]) BETWEEN {first} AND {last}"))
     }
 }
 
@@ -43,7 +71,7 @@ pub(in crate::import) struct Mark {
     /// An insert with a lower block number than these may still commit, or be fetched.
     may_get_late_blocks: bool,
     /// Someone may still drop one of these parts. A merge of its two neighbours then has the name of a merge of all three.
-    pub may_lose_parts: bool,
+    may_lose_parts: bool,
 }
 
 /// The partitions of one table, by their ids.
@@ -61,8 +89,7 @@ impl Marks {
 
     /// Gives the marks of a table without parts, as if its rows were one part.
     pub(in crate::import) fn whole(rows: u64, checksum: u64) -> Self {
-        let part =
-            Part { first_block: 0, last_block: rows.cast_signed(), level: 0, mutation: 0, checksum, rows };
+        let part = Part { last_block: rows.cast_signed(), checksum, rows, ..Part::default() };
         let mut marks = Self::default();
         marks.add("all", vec![part], false);
         marks
@@ -93,6 +120,45 @@ impl Marks {
 impl Mark {
     pub(in crate::import) fn rows(&self) -> u64 {
         self.parts.iter().map(|it| it.rows).sum()
+    }
+
+    /// It is the size before compression.
+    pub(in crate::import) fn bytes(&self) -> u64 {
+        self.parts.iter().map(|it| it.bytes).sum()
+    }
+
+    /// Whether its last part was written in the last ten minutes.
+    pub(in crate::import) fn is_recent(&self) -> bool {
+        self.parts.last().is_some_and(|it| it.is_recent)
+    }
+
+    /// Gives the last block of each part, with a mark of only that part.
+    pub(in crate::import) fn each_part(&self) -> impl Iterator<Item = (i64, Self)> {
+        self.parts.iter().map(|it| (it.last_block, Self { parts: vec![*it], ..Self::default() }))
+    }
+
+    pub(in crate::import) fn last_block(&self) -> i64 {
+        self.parts.last().map_or(-1, |it| it.last_block)
+    }
+
+    pub(in crate::import) fn checksums(&self) -> Vec<u64> {
+        self.parts.iter().filter(|it| it.rows > 0).map(|it| it.checksum).collect()
+    }
+
+    /// A patch can change any part, so all patches stay.
+    pub(in crate::import) fn within(&self, blocks: Blocks) -> Self {
+        let mut mark = self.clone();
+        mark.parts.retain(|it| blocks.after < it.first_block && it.first_block <= blocks.last);
+        mark
+    }
+
+    /// Whether no part has both this block and a later one.
+    pub(in crate::import) fn has_border_after(&self, block: i64) -> bool {
+        !self.parts.iter().any(|it| it.first_block <= block && block < it.last_block)
+    }
+
+    pub(in crate::import) fn may_lose_parts(self, may_lose_parts: bool) -> Self {
+        Self { may_lose_parts, ..self }
     }
 
     pub(in crate::import) fn has_several_parts(&self) -> bool {
@@ -132,17 +198,19 @@ impl Mark {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    /// Each part is written as FIRST_LAST_LEVEL_MUTATION_CHECKSUM_ROWS, and a patch part has a `p` before that.
-    fn mark(parts: &str, may_get_late_blocks: bool) -> Mark {
+    /// Each part is written as FIRST_LAST_LEVEL_MUTATION_CHECKSUM_ROWS, and a patch part has a `p` before that. A row has one byte.
+    pub(in crate::import::rules) fn mark(parts: &str, may_get_late_blocks: bool) -> Mark {
         let mut marks = Marks::default();
         for (id, is_patch) in [("202601", false), ("patch-f00d-202601", true)] {
             let own = parts.split_whitespace().filter(|it| it.starts_with('p') == is_patch);
-            let parsed =
-                own.map(|it| serde_json::from_str(&format!("[{}]", it.replace('p', "").replace('_', ","))));
-            marks.add(id, parsed.map(Result::unwrap).collect(), may_get_late_blocks);
+            let parsed = own.map(|it| {
+                let (fields, rows) = (it.replace('p', "").replace('_', ","), it.rsplit('_').next().unwrap());
+                serde_json::from_str(&format!("[{fields},{rows},true]")).unwrap()
+            });
+            marks.add(id, parsed.collect(), may_get_late_blocks);
         }
         marks.of("202601")
     }

@@ -12,5 +12,6 @@ pub(super) mod object;
 pub(super) mod plan;
 pub(super) mod risk;
 pub(super) mod schema;
+pub(super) mod slices;
 pub(super) mod ttl;
 pub(super) mod writers;

@@ -18,6 +18,16 @@ pub(in crate::import) fn of_working(name: &str) -> Option<&str> {
     name.strip_suffix(WORKING_SUFFIX)
 }
 
+/// Each shard has its own, because a Replicated database sends an ATTACH to all shards.
+pub(in crate::import) fn slice(table: &str, shard: u32, index: usize) -> String {
+    format!("{table}{WORKING_SUFFIX}_{shard}_{index}")
+}
+
+pub(in crate::import) fn is_slice(name: &str) -> bool {
+    let numbers = name.rsplit_once(WORKING_SUFFIX).map_or("", |(_, numbers)| numbers);
+    matches!(Vec::from_iter(numbers.split('_').map(str::parse::<u32>))[..], [Err(_), Ok(_), Ok(_)])
+}
+
 /// The name repeats the start of the working table's UUID, because after an EXCHANGE it belongs to the old table.
 pub(in crate::import) fn candidate(table: &str, uuid: &str, random: u32) -> String {
     format!("{table}{IMPORT_INFIX}{uuid:.UUID_DIGITS$}{random:08x}")

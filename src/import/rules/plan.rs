@@ -10,7 +10,7 @@ use crate::diff::{Storage, left_out, split};
 use publication_protocol::admission::preflight::merge::narrower_pattern;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::lexer::{Token, spanned};
-use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::shape::Shape;
 use publication_protocol::types::identity::Names;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,6 +44,11 @@ pub(in crate::import) enum Sql {
         uuid: String,
     },
     Statement(String),
+    /// It is sent to one replica of each of these shards.
+    OnShards {
+        statement: String,
+        shards: BTreeSet<u32>,
+    },
     /// It creates a view that fills this table at once.
     Refresh {
         statement: String,
@@ -296,6 +301,7 @@ impl<'a> Planner<'a> {
             let definition = self.creatable(object, definition)?;
             let sql = match object.is_materialized_view() {
                 true => Sql::Statement(schema.statement(object)),
+                false if schema.unsharded.contains(name) => Sql::Statement(schema.create_table(name, &definition)),
                 false => Sql::Table { uuid: names::uuid(rand::random(), &essence(&definition)), definition },
             };
             self.create(object, sql, is_again);
@@ -346,11 +352,7 @@ impl<'a> Planner<'a> {
             .push(format!("{name} is not copied, because a refreshable view replaces its rows{copies}"));
         let Some(present) = schema.namesake(name) else {
             let statement = match table.is_merge_tree() {
-                true => {
-                    let definition = self.creatable(table, schema.refreshed_definition(table))?;
-                    let name = format!("{}.{}", identifier(schema.database), identifier(name));
-                    format!("CREATE TABLE {name}{} {definition}", schema.on_cluster)
-                }
+                true => schema.create_table(name, &self.creatable(table, schema.refreshed_definition(table))?),
                 false => self.creatable(table, Some(schema.statement(table)))?,
             };
             self.create(table, Sql::Statement(statement), false);
@@ -370,7 +372,10 @@ impl<'a> Planner<'a> {
         let (schema, name) = (self.schema, &object.name);
         let statement = schema.statement(object);
         let filled = object.replaced_table(schema.old_database);
+        let lacking_shards = schema.appending.get(name).filter(|_| !schema.in_replicated_database).cloned();
+        let on_shards = lacking_shards.map(|shards| Sql::OnShards { statement: statement.clone(), shards });
         if let Some(present) = schema.namesake(name) {
+            self.plan.last.extend(on_shards.map(|sql| Creation { name: name.clone(), sql, is_again: false }));
             // The user has been told to change such a pattern.
             if narrower_pattern(&statement, schema.database, &self.all_tables).is_none() {
                 self.plan.redefined.extend(schema.redefined(object));
@@ -394,7 +399,7 @@ impl<'a> Planner<'a> {
             && (self.feeders(object).next().is_none() || self.feeders(object).any(is_queue));
         let sql = match filled {
             Some(table) => Sql::Refresh { statement, table },
-            None => Sql::Statement(statement),
+            None => on_shards.unwrap_or(Sql::Statement(statement)),
         };
         if object.is_refreshed() || is_fed_from_outside || self.late(object).is_some() {
             self.available.insert(name);

@@ -8,8 +8,11 @@ use crate::diff::split;
 use publication_protocol::rebuild::candidate::redesign::deduplication::{PLAIN_WINDOW, ServerWindows};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::{Token, from_first_bracket, outer_parts, spanned};
+use publication_protocol::sql::quoting::identifier;
 use publication_protocol::sql::shape::Shape;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+const OVER_ALL_SHARDS: &str = "ReplicatedMergeTree('/clickhouse/tables/{uuid}/all', '{shard}-{replica}')";
 
 /// What the statements for the new cluster are made from.
 pub(in crate::import) struct Schema<'a> {
@@ -27,6 +30,11 @@ pub(in crate::import) struct Schema<'a> {
     pub cluster: &'a str,
     /// These names, as `present` writes them, stand for the new cluster.
     pub new_clusters: BTreeSet<String>,
+    /// These tables and inner tables are replicated over all of several shards.
+    pub unsharded: BTreeSet<String>,
+    /// Each of these views appends in these shards of the source, and not yet in the new ones.
+    pub appending: BTreeMap<String, BTreeSet<u32>>,
+    pub is_sharded: bool,
     pub on_cluster: String,
     pub replicates: bool,
     pub in_replicated_database: bool,
@@ -64,7 +72,12 @@ impl Schema<'_> {
         } else if shape.is_replicated && !replicates {
             shape.unreplicate(&self.windows);
         }
-        Some(shape.sql_beside(&Engine::parse("MergeTree"), self.in_replicated_database))
+        let beside = if self.unsharded.contains(&table.name) { OVER_ALL_SHARDS } else { "MergeTree" };
+        Some(shape.sql_beside(&Engine::parse(beside), self.in_replicated_database))
+    }
+
+    pub(super) fn create_table(&self, name: &str, definition: &str) -> String {
+        format!("CREATE TABLE {}.{}{} {definition}", identifier(self.database), identifier(name), self.on_cluster)
     }
 
     /// Gives a text of the source with the new database and the new cluster.

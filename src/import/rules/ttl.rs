@@ -50,6 +50,12 @@ impl Ttl {
         format!("ifNull({deadline} <= toInt64(now()) AND toInt64({at}) != 0 AND ({condition}), 0)")
     }
 
+    /// Gives an aggregate for the first deadline of the rows that this TTL will delete.
+    pub(in crate::import) fn first_deadline(&self) -> String {
+        let (condition, at) = (self.expiry.condition.as_deref().unwrap_or("1"), &self.expiry.at);
+        format!("min(if(ifNull(toInt64({at}) != 0 AND ({condition}), 0), {}, {}))", self.deadline(), u32::MAX)
+    }
+
     /// Gives a query for the first deadline that each part has stored for this TTL, or 0. `table` is a condition of a system table.
     pub(in crate::import) fn stored_deadlines(&self, table: &str) -> String {
         let (first, parts) = match (&self.column, &self.expiry.condition) {

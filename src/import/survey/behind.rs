@@ -21,7 +21,7 @@ pub(super) async fn warnings(
     };
     let select = format!(
         "SELECT DISTINCT table AS name FROM system.detached_parts WHERE {}",
-        source.among(tables.iter().map(|it| &it.source.name))
+        source.among(tables.iter().flat_map(Table::sources).map(|(_, source)| &source.name))
     );
     let detached = match source.names_anywhere(&select).await {
         Err(Refused(_)) => {
@@ -29,7 +29,7 @@ pub(super) async fn warnings(
         }
         stores => {
             let stores = stores?;
-            let names = tables.iter().filter(|it| stores.contains(&it.source.name)).map(|it| it.name().clone());
+            let names = tables.iter().filter(|it| it.sources().any(|(_, source)| stores.contains(&source.name))).map(|it| it.name.clone());
             listed("these tables have detached parts, which stay behind unless you attach them on the source", names.collect())
         }
     };

@@ -1,7 +1,7 @@
 //! Finds out whether the new cluster would accept the views, dictionaries and Distributed tables, and whether they would work there.
 
 use crate::import::Result;
-use crate::import::endpoint::{Endpoint, Objects};
+use crate::import::endpoint::Endpoint;
 use crate::import::rules::object::Object;
 use crate::import::rules::plan::{Creation, Plan, Sql};
 use crate::import::rules::schema::Schema;
@@ -62,22 +62,6 @@ pub(super) async fn refusals(
         }
     }
     Ok(refusals)
-}
-
-/// Gives a warning for each view that the application has created on several replicas, each of which then appends its rows.
-pub(super) fn appending_twice(present: &Objects, schema: &Schema<'_>) -> Vec<String> {
-    let runs_on_each = |it: &&Object| {
-        it.refreshable()
-            .is_some_and(|it| it.appends && it.runs_on_each_replica(schema.in_replicated_database))
-    };
-    let views = present
-        .own
-        .iter()
-        .filter(runs_on_each)
-        .filter(|view| present.others.values().flatten().any(|it| it.name == view.name));
-    Vec::from_iter(views.map(|it| {
-        format!("{} exists on several new replicas, and each of them appends its rows. If one should, drop it on the others", it.name)
-    }))
 }
 
 async fn definers(new: &Endpoint, objects: &[&Object]) -> Result<Vec<String>> {
@@ -177,6 +161,8 @@ async fn refreshes(
                 .to_owned()
         } else if view.appends() {
             return None;
+        } else if schema.in_replicated_database && schema.is_sharded {
+            "replaces its table, which an import cannot prove in a Replicated database with shards. Use an Atomic database".to_owned()
         } else if failing.contains(name) {
             "has failed in its last refresh on the source, so it could not fill its table. Remove that cause"
                 .to_owned()

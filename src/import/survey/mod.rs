@@ -8,7 +8,9 @@ mod policies;
 mod room;
 mod rows;
 mod settings;
+mod shards;
 
+use super::copier::Mode;
 use super::endpoint::Objects;
 use super::report::{Report, State};
 use super::rules::drift::{Drift, OtherWindow};
@@ -19,7 +21,8 @@ use super::rules::plan::Plan;
 use super::rules::risk::Risk;
 use super::rules::schema::Schema;
 use super::rules::writers::{how_to_stop, inlets};
-use super::table::{Mode, Table};
+use super::source::Replicas;
+use super::table::Table;
 use super::{Import, Result, each, quiet};
 use crate::author::Error::Refused;
 use crate::diff::Readable;
@@ -38,19 +41,21 @@ struct Found {
     present: Objects,
     old_columns: Columns,
     new_columns: Columns,
+    replicas: Replicas,
 }
 
 impl Import<'_> {
     /// Gives the report an error for each refusal. `published` are the digests of the sources from which tables were published.
     pub(crate) async fn survey(&mut self, published: &BTreeSet<String>, report: &mut Report) -> Result<()> {
         let (source, new) = (&self.shared.source, &self.shared.destination.endpoint);
-        let (old, present, old_columns, new_columns) = futures::try_join!(
+        let (old, present, old_columns, new_columns, replicas) = futures::try_join!(
             source.endpoint.objects(),
             new.objects(),
             source.endpoint.columns(),
-            new.columns()
+            new.columns(),
+            source.replicas()
         )?;
-        let found = Found { old, present, old_columns, new_columns };
+        let found = Found { old, present, old_columns, new_columns, replicas };
         let mut objects = found.old.with_appending_views();
         if self.scope.table.is_none() {
             source.endpoint.site.check_sees_all_of(&source.endpoint.database).await?;
@@ -68,7 +73,7 @@ impl Import<'_> {
                 found.present.everywhere().filter(|it| it.name == table.name).map(|it| it.stored_rows).max();
             table.stored_rows = rows.unwrap_or(0);
         }
-        let schema = self.schema(&objects, &found.old_columns, &namesakes).await?;
+        let schema = self.schema(&objects, &found, &namesakes).await?;
         let mut plan = schema.plan(&self.scope);
         report.errors.append(&mut plan.refusals);
         report.warnings.extend(source.warning().into_iter().chain(plan.warnings.drain(..)));
@@ -78,11 +83,11 @@ impl Import<'_> {
         report
             .errors
             .extend(creatable::refusals(&self.shared, &schema, &plan, !alterations.is_empty()).await?);
-        report.errors.extend(rows::refusals(&self.shared, &schema, &plan).await?);
+        report.errors.extend(rows::refusals(&self.shared, &schema, &plan, &tables).await?);
         report.warnings.extend(behind::warnings(&source.endpoint, &found.old, &self.scope, &tables).await?);
-        report.warnings.extend(creatable::appending_twice(&found.present, &schema));
+        report.errors.extend(self.other_shards(&schema, &plan, &found).await?);
         let is_wanted = |it: &Object| self.scope.includes(it) && !plan.refreshed.contains(&it.name);
-        report.errors.extend(source.separate_copies(&found.old, is_wanted).await?);
+        report.errors.extend(source.separate_copies(&found.old, &found.replicas, is_wanted));
 
         let is_copied = |name: &str| plan.copied.iter().any(|it| it.name == name);
         let stores =
@@ -102,7 +107,7 @@ impl Import<'_> {
         report.errors.extend(self.lack_of_room(&found.present).await?);
         let left = found.present.own.iter().filter_map(|it| names::of_working(&it.name));
         let left = left.filter(|name| {
-            self.scope.table.is_none() && self.tables.iter().all(|it| it.name() != name || it.is_live())
+            self.scope.table.is_none() && self.tables.iter().all(|it| it.name != *name || it.is_live())
         });
         report.warnings.extend(left.filter(|_| report.errors.is_empty()).map(|name| {
             format!(
@@ -111,20 +116,20 @@ impl Import<'_> {
                 new.database
             )
         }));
-        self.surveyed = found.old.own;
+        self.surveyed = found.old;
         Ok(())
     }
 
     async fn schema<'s>(
         &'s self,
         objects: &'s [Object],
-        columns: &'s Columns,
+        found: &'s Found,
         present: &'s [Object],
     ) -> Result<Schema<'s>> {
         let (source, destination) = (&self.shared.source, self.shared.destination);
         Ok(Schema {
             objects,
-            columns,
+            columns: &found.old_columns,
             surroundings: Surroundings {
                 table_functions: source.endpoint.names("SELECT name FROM system.table_functions").await?,
                 own_clusters: clusters::own(&source.endpoint, objects).await?,
@@ -135,10 +140,13 @@ impl Import<'_> {
             present,
             cluster: &destination.servers.cluster,
             new_clusters: clusters::own(&destination.endpoint, present).await?,
+            unsharded: self.unsharded(found),
+            appending: self.appending(objects, found),
+            is_sharded: source.shards.len() > 1,
             on_cluster: destination.servers.on_cluster(),
             replicates: destination.servers.replicates_new_tables(destination.endpoint.session()).await,
             in_replicated_database: destination.servers.in_replicated_database,
-            address: &source.address,
+            address: &source.own_shard().address,
             user: source.endpoint.session().user(),
         })
     }
@@ -170,7 +178,8 @@ impl Import<'_> {
         let (mut tables, mut alterations, mut altered) = (Vec::new(), Vec::new(), Vec::new());
         // The usual defaults stand in if the login may not read the server's.
         let windows = new.windows().await.unwrap_or_default();
-        let created = BTreeSet::from_iter(plan.creations.iter().chain(&plan.last).map(|it| &it.name));
+        let created = plan.creations.iter().chain(&plan.last).filter(|it| !schema.appending.contains_key(&it.name));
+        let created = BTreeSet::from_iter(created.map(|it| &it.name));
         for name in created.iter().copied().chain(plan.copied.iter().map(|it| &it.name)) {
             present.check_is_even(&new.database, name)?;
         }
@@ -213,8 +222,8 @@ impl Import<'_> {
                     _ => {}
                 }
             }
-            let mut table =
-                Table::new(name, store.clone(), &own, live.map(|it| it.name.clone()).unwrap_or_default());
+            let live = live.map(|it| it.name.clone()).unwrap_or_default();
+            let mut table = Table::new(name, store.clone(), &own, live, self.copies(name, schema, found));
             if present.has_rows(name) {
                 table.move_to(table.live.clone());
             }
@@ -234,7 +243,7 @@ impl Import<'_> {
         let (source, names) = (&self.shared.source.endpoint, self.names());
         let of_source = async {
             quiet::pending(source, &names).await?;
-            let stuck = quiet::stuck(source, &names, self.shared.patience.at_most(STUCK_AFTER)).await?;
+            let stuck = quiet::stuck(&self.shared.source, &names, self.shared.patience.at_most(STUCK_AFTER)).await?;
             let running =
                 if stuck.is_empty() { quiet::mutations(source, &names).await? } else { BTreeSet::new() };
             report
@@ -322,43 +331,48 @@ impl Import<'_> {
 
     /// Gives a refusal for each table whose rows the login may not all see, or whose new table is not one on all replicas.
     async fn unreadable(&mut self) -> Result<Vec<String>> {
-        let (source, destination) = (&self.shared.source.endpoint, self.shared.destination);
+        let (shards, destination) = (&self.shared.source.shards, self.shared.destination);
         let checked = each(&mut self.tables, async |table| {
             let checked = async {
-                Readable::open(&source.site, &source.name(&table.source.name)).await?;
+                for (copy, source) in table.sources() {
+                    let old = &shards[copy.shard].old;
+                    Readable::open(&old.site, &old.name(&source.name)).await?;
+                }
                 if !table.live.is_empty() {
                     table.target = Some(destination.target(&table.live).await.map_err(|error| match error {
                         Refused(why) if !table.is_live() => Refused(format!(
                             "{} is empty on the new cluster, so drop it there, and the import creates it. As it is, it cannot be used: {why}",
-                            table.name()
+                            table.name
                         )),
                         other => other,
                     })?);
                 }
-                Ok(())
+                shards::check_replication(table, shards.len())
             };
             match checked.await {
-                Err(Refused(why)) => Ok(Some((table.name().clone(), why))),
+                Err(Refused(why)) => Ok(Some((table.name.clone(), why))),
                 checked => checked.map(|()| None),
             }
         });
         let refusals = BTreeMap::from_iter(checked.await?.into_iter().flatten());
-        self.tables.retain(|it| !refusals.contains_key(it.name()));
+        self.tables.retain(|it| !refusals.contains_key(&it.name));
         Ok(refusals.into_values().collect())
     }
 
     /// Counts each table's expired rows, and gives a refusal for what only the new table would delete.
-    async fn lost_history(&mut self, columns: &Columns) -> Result<Vec<String>> {
-        let source = &self.shared.source.endpoint;
-        let refusals = each(&mut self.tables, async |table| {
-            match expiry::expired(source, &table.source, columns.of(&table.source.name)).await {
+    async fn lost_history(&self, columns: &Columns) -> Result<Vec<String>> {
+        let copies = self.tables.iter().flat_map(|table| table.sources().map(move |(copy, source)| (table, copy, source)));
+        let refusals = each(copies, async |(table, copy, source)| {
+            let shard = &self.shared.source.shards[copy.shard];
+            let _turn = shard.turn().await;
+            match expiry::expired(&shard.old, source, columns.of(&table.source.name)).await {
                 Err(Refused(why)) => Ok(vec![format!(
                     "cannot tell whether the TTLs of {} were materialized: {why}\nIf they were not, the new table deletes rows or values \
                      that the source keeps. Remove that cause, or pass --accept LostHistory",
-                    table.name()
+                    table.name
                 )]),
                 expired => expired.map(|expired| {
-                    table.report.expired_rows = expired.rows;
+                    table.report.borrow_mut().expired_rows += expired.rows;
                     expired.refusals
                 }),
             }
@@ -370,7 +384,7 @@ impl Import<'_> {
     /// Compares the new tables that have rows. One that differs is refused, unless the user lets it be replaced.
     async fn occupied(&mut self, published: &BTreeSet<String>) -> Result<Vec<String>> {
         let new = &self.shared.destination.endpoint;
-        self.fetched(&new.own).await?;
+        self.fetched_by_pullers().await?;
         let mode = |table: &Table| match published.contains(&table.source_digest()) {
             _ if !table.is_live() => None,
             true => Some(Mode::CheckPublished),
@@ -379,9 +393,9 @@ impl Import<'_> {
         let differing = self.pass(mode).await?;
         let mut refusals = Vec::new();
         for table in self.tables.iter_mut().filter(|it| it.is_live()) {
-            let name = table.name().clone();
+            let name = table.name.clone();
             if !differing.contains(&name) {
-                table.report.state = State::AlreadyThere;
+                table.report.get_mut().state = State::AlreadyThere;
             } else if self.scope.replaced.contains(&name) || table.published_in_part.is_some() {
                 table.move_to(names::working(&name));
             } else {

@@ -27,7 +27,7 @@ impl Import<'_> {
             .ask::<Policy>(select)
             .await
             .map_err(|error| error.within("cannot read the new servers' disks"))?;
-        let (mut needed, mut refusals) = (BTreeMap::<&str, u64>::new(), BTreeSet::new());
+        let (mut needed, mut refusals) = (BTreeMap::<(Option<u32>, &str), u64>::new(), BTreeSet::new());
         for table @ Table { source, copy, live, .. } in self.tables.iter().filter(|it| !it.is_live()) {
             let names_policy = ["storage_policy", "disk"].iter().any(|it| has_name(&source.engine_full, it));
             let policy = present
@@ -35,18 +35,24 @@ impl Import<'_> {
                 .or((names_policy && source.is_merge_tree()).then_some(source))
                 .map_or("default", |it| &it.storage_policy);
             if live.is_empty() && servers.values().any(|all| all.iter().all(|it| it.name != policy)) {
-                let name = table.name();
+                let name = &table.name;
                 refusals.insert(format!(
                     "{name} has the storage policy or disk {policy}, which the new servers lack. Create the table there yourself, with one that they have"
                 ));
             }
-            *needed.entry(policy).or_default() +=
-                source.stored_bytes.saturating_sub(present.get(copy).map_or(0, |it| it.stored_bytes));
+            for (own, source) in table.sources() {
+                let shard = &self.shared.source.shards[own.shard];
+                let copied = present.on(shard.new.server().id).iter().find(|it| it.name == *copy);
+                // A table with one copy is on all shards.
+                let number = (table.copies.len() > 1).then_some(shard.number);
+                *needed.entry((number, policy)).or_default() += source.stored_bytes.saturating_sub(copied.map_or(0, |it| it.stored_bytes));
+            }
         }
         for (server, Policy { name, free_bytes }) in
             servers.iter().flat_map(|(id, all)| all.iter().map(move |it| (*id, it)))
         {
-            let bytes = needed.get(name.as_str()).map_or(0.0, |it| *it as f64 * ROOM_FACTOR);
+            let bytes: u64 = [None, new.shard_of(server)].iter().filter_map(|shard| needed.get(&(*shard, name))).sum();
+            let bytes = bytes as f64 * ROOM_FACTOR;
             if bytes > *free_bytes {
                 refusals.insert(format!(
                     "the import needs {} on the disks of the storage policy {name}, but {} has {} free. Enlarge them, or leave tables out with --skip",

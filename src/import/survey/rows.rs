@@ -7,29 +7,36 @@ use crate::import::rules::fit::{Column, further_elements};
 use crate::import::rules::object::Object;
 use crate::import::rules::plan::Plan;
 use crate::import::rules::schema::Schema;
-use crate::import::table::Shared;
+use crate::import::table::{Shared, Table};
 use crate::import::{Result, each};
 use publication_protocol::sql::lexer::{has_name, outer_parts, unquoted};
 use publication_protocol::sql::quoting::{identifier, literal};
+use std::collections::BTreeSet;
 
 pub(super) async fn refusals(
     shared: &Shared<'_>,
     schema: &Schema<'_>,
     plan: &Plan<'_>,
+    tables: &[Table],
 ) -> Result<Vec<String>> {
     let (source, new) = (&shared.source.endpoint, &shared.destination.endpoint);
-    let refusals = each(&plan.copied, async |object| -> Result<_> {
-        let (name, store) = (&object.name, object.store(schema.objects));
+    let refusals = each(tables, async |table| -> Result<_> {
+        let (name, store) = (&table.name, &table.source);
         let is_created = plan.creations.iter().any(|it| it.name == *name);
         let live = schema.namesake(name).filter(|_| !is_created).map_or(store, |it| it.store(schema.present));
-        let mut refusals = violated(source, name, store, live).await?;
+        let mut refusals = BTreeSet::new();
+        for (copy, own) in table.sources() {
+            let shard = &shared.source.shards[copy.shard];
+            let _turn = shard.turn().await;
+            refusals.extend(violated(&shard.old, name, own, live).await?);
+        }
         if source.version[..2] != new.version[..2] {
             refusals
                 .extend(other_partitions([source, new], name, store, schema.columns.of(&store.name)).await?);
         }
         Ok(refusals)
     });
-    Ok(refusals.await?.concat())
+    Ok(refusals.await?.into_iter().flatten().collect())
 }
 
 /// A constraint checks only inserts, so a table can have rows from before it.
