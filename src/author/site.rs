@@ -196,8 +196,7 @@ impl Site {
 /// Gives the settings that the server is too old for. Fails if it is too old altogether.
 async fn unknown_settings(session: &Session) -> Result<Vec<String>> {
     let select = format!(
-        "SELECT arrayStringConcat(arrayPushFront(arrayFilter(it -> NOT has(known, it), [{RECENT}]), version()), ' ') \
-         FROM (SELECT groupArray(name) AS known FROM system.settings)"
+        "SELECT arrayStringConcat(arrayPushFront(arrayFilter(it -> it NOT IN (SELECT name FROM system.settings), [{RECENT}]), version()), ' ')"
     );
     let answer = lines(session, &select).await?;
     let mut words = answer.iter().take(1).flat_map(|line| line.split(' '));

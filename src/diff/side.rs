@@ -119,9 +119,9 @@ impl Side<'_> {
     /// Some policies hide rows without applying to the login, and a cluster without a secret reads as another user. Both show here.
     async fn check_sees_all_rows(&self) -> Result<()> {
         let count = format!(
-            "SELECT {SERVER}, count() FROM {} SETTINGS {}, apply_deleted_mask = 0",
+            "SELECT {SERVER}, count() FROM {} SETTINGS {}",
             self.source(),
-            self.settings()
+            self.settings().replace("apply_deleted_mask = 1", "apply_deleted_mask = 0")
         );
         let mut short = None;
         for _ in 0..COUNTS_MAX {

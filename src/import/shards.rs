@@ -168,13 +168,13 @@ async fn check_layouts(source: &Endpoint, new: &Endpoint) -> Result<()> {
     let (old_count, new_count) = (source.shards().len(), new.shards().len());
     let cluster = new.all.name.as_deref().unwrap_or_default();
     if old_count != new_count {
-        let (change, step) = match old_count < new_count {
-            true => ("add the other shards with the same tables", "rebalance TABLE"),
-            false => ("keep the shards that will go", "rebalance TABLE --drain SHARD"),
+        let change = match old_count < new_count {
+            true => "add the other shards with the same tables",
+            false => "give the surplus shards the weight 0",
         };
         return Err(Refused(format!(
             "the source has {old_count} shard(s), and the new cluster {cluster} has {new_count}. An import moves no row between shards. \
-             Import into a cluster of {old_count} shard(s), and {change}. Then give each table a Distributed table, and run `{step}` for it"
+             Import into a cluster of {old_count} shard(s), and afterwards {change}. Then give each table a Distributed table, and run `rebalance` for it"
         )));
     }
     if old_count == 1 {

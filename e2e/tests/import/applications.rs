@@ -25,7 +25,7 @@ const READABLE: &str =
     "engine != 'Null' AND (engine != 'MaterializedView' OR position(create_table_query, ' ENGINE = ') > 0)";
 
 pub fn shape(source: Origin) -> Shape {
-    Shape { source, database: DatabaseEngine::Atomic }
+    Shape::new(source, DatabaseEngine::Atomic)
 }
 
 /// If `is_migrated`, the application has created its schema on the new cluster. Otherwise the import does.

@@ -1,13 +1,14 @@
-//! The servers that all cases share: a new cluster of two replicas with its operator, and the sources.
+//! The servers that all cases share: a new cluster with its operator, and the sources.
 
 use crate::source::{Certificates, GRAPHITE, Origin, Source};
 use futures::future::try_join_all;
-use publication_e2e::cluster::{CLUSTER, Member, PUBLISHER};
+use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Member, PUBLISHER};
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition, merge};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Options, Result, paths};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -18,8 +19,20 @@ use tokio::process::Command;
 pub const NAMESPACE: &str = "shop";
 pub const SOON: Duration = Duration::from_secs(60);
 
+/// The servers of the new cluster.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+pub enum Layout {
+    /// One shard of two replicas.
+    Replicas,
+    /// Two shards of two replicas.
+    Shards,
+    /// Two shards of one replica. The second joins with [`NewCluster::grow`].
+    Growing,
+}
+
 /// The fields are dropped from the top.
 pub struct Bed {
+    pub layout: Layout,
     sources: BTreeMap<Origin, Source>,
     certificates: Certificates,
     pub new: NewCluster,
@@ -35,9 +48,17 @@ pub struct NewCluster {
 }
 
 impl Bed {
-    pub async fn start() -> Result<Self> {
-        let options = Options { name: "import".to_owned(), publisher: false, ..Options::default() };
+    pub async fn start(layout: Layout) -> Result<Self> {
+        let (shards, members) = match layout {
+            Layout::Replicas => (1, 2),
+            Layout::Shards => (2, 2),
+            Layout::Growing => (2, 1),
+        };
+        let options = Options { name: "import".to_owned(), publisher: false, shards, members, ..Options::default() };
         let mut env = Environment::start(options).await?;
+        if layout == Layout::Growing {
+            env.cluster.list_all_but(&[1]).await?;
+        }
         let certificates = Certificates::new()?;
         let source_ca = env.work.write("source-ca.pem", &certificates.ca)?;
         let trust =
@@ -50,11 +71,11 @@ impl Bed {
         // A server reads these settings only when it starts.
         try_join_all(env.cluster.members.iter_mut().map(Member::restart)).await?;
         env.start_operator().await?;
-        init(&env).await?;
+        init(&env, layout == Layout::Growing).await?;
         let kubeconfig = author(&env).await?;
         let mut new = NewCluster { env, kubeconfig, source_ca, spec: Value::Null };
         new.open_every_database().await?;
-        Ok(Self { sources: BTreeMap::new(), certificates, new })
+        Ok(Self { layout, sources: BTreeMap::new(), certificates, new })
     }
 
     /// A source starts when the first case needs it.
@@ -68,11 +89,21 @@ impl Bed {
 }
 
 impl NewCluster {
+    /// Adds the second shard to the cluster, and runs `init` again.
+    pub async fn grow(&mut self) -> Result<()> {
+        self.env.cluster.list_all_but(&[]).await?;
+        init(&self.env, true).await?;
+        self.open_every_database().await
+    }
+
     /// Extends what `init` has set up for `shop` to the cases' databases, whose names begin with that word.
     async fn open_every_database(&mut self) -> Result<()> {
         let grants = self.env.cluster.rows(0, &format!("SHOW GRANTS FOR {PUBLISHER}")).await?.concat();
+        let ClickHouseCluster { spec, members, .. } = &self.env.cluster;
         for grant in grants.iter().filter(|grant| grant.contains(" ON shop.* ")) {
-            self.env.cluster.sql_everywhere(&grant.replace(" ON shop.* ", " ON shop*.* ")).await?;
+            for member in members.iter().filter(|it| !spec.unlisted.contains(&it.index)) {
+                member.sql(&grant.replace(" ON shop.* ", " ON shop*.* ")).await?;
+            }
         }
         let object = self.env.control_plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await?;
         self.spec = object.context("the PublicationCluster")?["spec"].take();
@@ -97,7 +128,7 @@ impl NewCluster {
     }
 }
 
-async fn init(env: &Environment) -> Result<()> {
+async fn init(env: &Environment, rebuilds: bool) -> Result<()> {
     let first = env.cluster.member(0)?;
     let (user, password) = first.login();
     let line = format!(
@@ -106,7 +137,7 @@ async fn init(env: &Environment) -> Result<()> {
         first.http()
     );
     let mut command = Command::new(paths::operator()?);
-    command.args(line.split(' ')).env_clear().env("KUBECONFIG", env.control_plane.kubeconfig());
+    command.args(line.split(' ').chain(rebuilds.then_some("--rebuilds"))).env_clear().env("KUBECONFIG", env.control_plane.kubeconfig());
     command.envs([("CLICKHOUSE_USER", user), ("CLICKHOUSE_PASSWORD", password)]);
     paths::output(&mut command, None).await.map(drop)
 }

@@ -1,7 +1,7 @@
 //! Tests of the `import` command. It runs as a process, with only the grants of its guide and the chart's role for authors.
 //!
-//! All cases share one new cluster that `init` has set up, and two sources. They run one after the other, each in a database of its own.
-//! `IMPORT_SEEDS=7` replays one seed of the judge, and `IMPORT_SEEDS=1..17` runs many.
+//! All cases with one layout share a new cluster that `init` has set up, and the sources. They run one after the other, each in a database of its own.
+//! `IMPORT_SEEDS=7` replays one seed of the judge, and `IMPORT_SEEDS=1..33` runs many.
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
@@ -15,7 +15,7 @@ mod source;
 mod stage;
 mod traces;
 
-use bed::Bed;
+use bed::{Bed, Layout};
 use libtest_mimic::{Arguments, Trial};
 use publication_e2e::{Result, paths, trial};
 use stage::{Shape, Stage};
@@ -36,16 +36,16 @@ impl Suite {
         name: &str,
         shape: Shape,
         play: impl AsyncFnOnce(&mut Stage<'_>) -> Result<()> + Send + 'static,
-    ) -> Trial {
+    ) -> (Layout, Trial) {
         let suite = Arc::clone(self);
-        trial::timed(shape.source.lane().name(), name, move || {
+        let trial = trial::timed(shape.source.lane().name(), name, move || {
             let mut kept = suite.bed.lock().unwrap_or_else(PoisonError::into_inner);
-            let started = kept.take();
+            let started = kept.take().filter(|bed| bed.layout == shape.layout);
             // A bed that could not be cleared is dropped, and the next case starts another.
             let (bed, outcome) = suite.runtime.block_on(async {
                 let mut bed = match started {
                     Some(bed) => bed,
-                    None => Bed::start().await?,
+                    None => Bed::start(shape.layout).await?,
                 };
                 let mut stage = Stage::set(&mut bed, shape).await?;
                 let outcome = play(&mut stage).await.and(traces::check(&stage).await);
@@ -56,7 +56,8 @@ impl Suite {
             })?;
             *kept = Some(bed);
             outcome
-        })
+        });
+        (shape.layout, trial)
     }
 }
 
@@ -86,6 +87,8 @@ fn main() {
         let play = async move |stage: &mut Stage<'_>| judge::play(stage, seed).await;
         trials.push(suite.trial(&format!("judge_seed_{seed}"), judge::shape(seed), play));
     }
+    trials.sort_by_key(|(layout, _)| *layout);
+    let mut trials = Vec::from_iter(trials.into_iter().map(|(_, trial)| trial));
     trials.retain(|trial| only.is_empty() || only.split_whitespace().any(|it| trial.name().contains(it)));
     // The suite `upgrade` builds the release that these need.
     trials
@@ -102,7 +105,7 @@ fn main() {
 
 fn seeds() -> Range<u64> {
     let Ok(text) = std::env::var("IMPORT_SEEDS") else { return SEEDS };
-    let number = |text: &str| text.parse::<u64>().expect("IMPORT_SEEDS is 7 or 1..17");
+    let number = |text: &str| text.parse::<u64>().expect("IMPORT_SEEDS is 7 or 1..33");
     match text.split_once("..") {
         Some((from, to)) => number(from)..number(to),
         None => number(&text)..number(&text) + 1,

@@ -44,11 +44,18 @@ impl Side {
 
     /// Waits until every replica has fetched what the others have.
     pub async fn sync(&self) -> Result<()> {
-        let tables = self.servers[0].rows(&self.about("SELECT table FROM system.replicas")).await?;
-        for table in tables.concat() {
-            self.everywhere(&format!("SYSTEM SYNC REPLICA {} LIGHTWEIGHT", quoted(&table))).await?;
+        for (at, server) in self.servers.iter().enumerate() {
+            for table in server.rows(&self.about("SELECT table FROM system.replicas")).await?.concat() {
+                self.sql(at, &format!("SYSTEM SYNC REPLICA {} LIGHTWEIGHT", quoted(&table))).await?;
+            }
         }
         Ok(())
+    }
+
+    /// Gives the first server of each shard.
+    pub fn firsts(&self) -> Vec<usize> {
+        let shard = |at: usize| &self.servers[at].spec.shard;
+        (0..self.servers.len()).filter(|at| *at == 0 || shard(*at) != shard(at - 1)).collect()
     }
 
     /// Limits a query of a system table to the database.
@@ -93,15 +100,17 @@ impl Side {
         Ok(reads)
     }
 
-    /// Fails unless every server here gives the rows of the other side's first server, in any order.
+    /// Fails unless every server here gives the rows of the first server of its shard on the other side, in any order.
     pub async fn answers_as(&self, other: &Self, query: &str) -> Result<()> {
         let sorted = |answer: String| {
             let mut rows = Vec::from_iter(answer.lines().map(str::to_owned));
             rows.sort();
             rows
         };
-        let theirs = sorted(other.sql(0, query).await?);
         for server in 0..self.servers.len() {
+            let shard = &self.servers[server].spec.shard;
+            let first = other.servers.iter().position(|it| it.spec.shard == *shard).unwrap_or(0);
+            let theirs = sorted(other.sql(first, query).await?);
             let ours = sorted(self.sql(server, query).await?);
             if ours != theirs {
                 let only = |rows: &[String], rest: &[String]| {

@@ -23,13 +23,15 @@ pub enum Origin {
     Server,
     /// Two replicas of 25.8.
     Replicas,
+    /// Two shards of two replicas of 25.8.
+    Shards,
 }
 
 impl Origin {
     pub fn lane(self) -> Lane {
         match self {
             Self::Server => Lane::V24_8,
-            Self::Replicas => Lane::V25_8,
+            Self::Replicas | Self::Shards => Lane::V25_8,
         }
     }
 }
@@ -50,9 +52,10 @@ impl Source {
         let work = WorkDir::new("import-source")?;
         let (mut spec, zookeeper) = match origin {
             Origin::Server => (ClusterSpec::alone(work.path())?, None),
-            Origin::Replicas => {
+            Origin::Replicas | Origin::Shards => {
+                let shards: &[usize] = if origin == Origin::Shards { &[2, 2] } else { &[2] };
                 let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
-                (ClusterSpec::new(2, zookeeper.address(), work.path())?, Some(zookeeper))
+                (ClusterSpec::sharded(shards, zookeeper.address(), work.path())?, Some(zookeeper))
             }
         };
         spec.publisher = false;

@@ -1,6 +1,6 @@
 //! What one case has: a database and a login on each side, and the power to stop and to configure the servers.
 
-use crate::bed::{Bed, NewCluster, SOON};
+use crate::bed::{Bed, Layout, NewCluster, SOON};
 use crate::side::Side;
 use crate::source::{Origin, Source};
 use publication_e2e::cluster::{ClickHouseCluster, Client, literal};
@@ -28,6 +28,14 @@ pub enum DatabaseEngine {
 pub struct Shape {
     pub source: Origin,
     pub database: DatabaseEngine,
+    pub layout: Layout,
+}
+
+impl Shape {
+    /// The new cluster has as many shards as the source.
+    pub fn new(source: Origin, database: DatabaseEngine) -> Self {
+        Self { source, database, layout: if source == Origin::Shards { Layout::Shards } else { Layout::Replicas } }
+    }
 }
 
 /// A server of the source or of the new cluster, by its index.
@@ -58,7 +66,7 @@ impl<'a> Stage<'a> {
         }
         source.cluster.create_database(&database).await?;
         let this = Self {
-            old: Side::new(&database, &source.cluster, shape.source == Origin::Replicas),
+            old: Side::new(&database, &source.cluster, shape.source != Origin::Server),
             new: Side::new(&database, &cluster.env.cluster, shape.database == DatabaseEngine::Atomic),
             source,
             cluster,

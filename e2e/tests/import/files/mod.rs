@@ -2,6 +2,7 @@
 //!
 //! ```yaml
 //! source: Replicas       # The default is Server, a 24.8 without Keeper.
+//! layout: Shards         # The new cluster. The default has as many shards as the source, of two replicas each.
 //! database: Replicated   # The default is Atomic, or the value of IMPORT_DATABASE.
 //! steps:
 //!   - old: CREATE TABLE events $on ENGINE = $RMergeTree ORDER BY id AS SELECT 1 AS id
@@ -11,12 +12,12 @@
 //!     gives: 1
 //! ```
 //!
-//! `old` and `new` are the first server of a side, `old_2` and `new_2` the second, and `old_each` and `new_each` all of them.
+//! `old` and `new` are the first server of a side, `old_2` and `new_2` the second, `old_3` and `new_3` the third, and `old_each` and `new_each` all of them.
 //! [`Sql`], [`Run`] and [`Action`] describe the steps, and [`File::fill`] the words that begin with `$`.
 
 mod run;
 
-use crate::bed::SOON;
+use crate::bed::{Layout, SOON};
 use crate::command::Outcome;
 use crate::source::Origin;
 use crate::stage::{DatabaseEngine, READER_PASSWORD, Server, Shape, Stage};
@@ -34,7 +35,7 @@ use std::net::TcpListener;
 use std::path::Path;
 use tokio::task::JoinSet;
 
-const PLACES: [&str; 6] = ["old", "old_2", "old_each", "new", "new_2", "new_each"];
+const PLACES: [&str; 8] = ["old", "old_2", "old_3", "old_each", "new", "new_2", "new_3", "new_each"];
 
 type Step = Map<String, Value>;
 
@@ -44,6 +45,7 @@ struct Content {
     #[serde(default)]
     source: Origin,
     database: Option<DatabaseEngine>,
+    layout: Option<Layout>,
     steps: Vec<Step>,
 }
 
@@ -78,6 +80,8 @@ enum Action {
     /// Sets these fields of the PublicationCluster's spec.
     Cluster(Value),
     OperatorRuns(bool),
+    /// The second shard of the layout `Growing` joins.
+    Grow(()),
 }
 
 pub struct File {
@@ -95,7 +99,8 @@ impl File {
         let chosen =
             chosen.map(|it| serde_yaml::from_str(&it).expect("IMPORT_DATABASE is Atomic or Replicated"));
         let database = content.database.or(chosen).unwrap_or_default();
-        Self { name, shape: Shape { source: content.source, database }, text }
+        let shape = Shape::new(content.source, database);
+        Self { name, shape: Shape { layout: content.layout.unwrap_or(shape.layout), ..shape }, text }
     }
 
     /// `$silent` is an address at which nothing answers, and `$older` the URL of the source as ClickHouse 23.6.
@@ -112,7 +117,7 @@ impl File {
             ("$silent".to_owned(), silent.local_addr().context("the silent address")?.to_string()),
         ];
         for (name, side) in [("old", &stage.old), ("new", &stage.new)] {
-            for (server, suffix) in side.servers.iter().zip(["", "_2"]) {
+            for (server, suffix) in side.servers.iter().zip(["", "_2", "_3", "_4"]) {
                 words.push((format!("${name}{suffix}_tcp_port"), server.spec.tcp_port.to_string()));
                 words.push((format!("${name}{suffix}_http_port"), server.spec.http_port.to_string()));
             }
@@ -186,9 +191,11 @@ impl Player<'_, '_> {
         Ok(match place {
             "old" => vec![Server::Old(0)],
             "old_2" => vec![Server::Old(1)],
+            "old_3" => vec![Server::Old(2)],
             "old_each" => (0..self.stage.old.servers.len()).map(Server::Old).collect(),
             "new" => vec![Server::New(0)],
             "new_2" => vec![Server::New(1)],
+            "new_3" => vec![Server::New(2)],
             "new_each" => (0..self.stage.new.servers.len()).map(Server::New).collect(),
             _ => return Err(Error::other(place, format!("expected one of {PLACES:?}"))),
         })
@@ -261,6 +268,7 @@ impl Player<'_, '_> {
                 }
             }
             Action::Cluster(fields) => self.stage.amend_cluster(&fields).await?,
+            Action::Grow(()) => self.stage.cluster.grow().await?,
             Action::OperatorRuns(true) => self.stage.cluster.env.operator(0)?.process().cont()?,
             Action::OperatorRuns(false) => self.stage.cluster.env.operator(0)?.process().stop().await?,
         }

@@ -17,8 +17,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use writer::{Writer, changes, inserts};
 
-const COPY: &str = "import $db";
-const FINISH: &str = "import $db --finish --stop-writers $ask";
+/// With this threshold, a partition of a few rows is cut into slices.
+const COPY: &str = "import $db --slice-bytes 300";
+const FINISH: &str = "import $db --slice-bytes 300 --finish --stop-writers $ask";
+const ATTACH: &str = "ATTACH PARTITION";
 const RENAME: &str = "RENAME TABLE";
 /// The source has the rows of its last refresh in this table.
 const REFRESHED: &str = "summary";
@@ -28,8 +30,8 @@ const FIRST_TURNS: u64 = 3;
 const CALM_RUNS_MAX: usize = 4;
 
 pub fn shape(seed: u64) -> Shape {
-    let source = [Origin::Replicas, Origin::Server][(seed % 2) as usize];
-    Shape { source, database: [DatabaseEngine::Atomic, DatabaseEngine::Replicated][(seed / 2 % 2) as usize] }
+    let source = [Origin::Replicas, Origin::Shards, Origin::Server, Origin::Shards][(seed % 4) as usize];
+    Shape::new(source, [DatabaseEngine::Atomic, DatabaseEngine::Replicated][(seed / 4 % 2) as usize])
 }
 
 /// A process is killed just after the command has sent the nth statement with a text to one side.
@@ -53,12 +55,13 @@ impl Kill {
             _ => None,
         };
         // Every run sends at least so many of these.
-        let (side, text, least) = match (is_finish, random.random_range(0..4)) {
+        let (side, text, least) = match (is_finish, random.random_range(0..6)) {
             (false, 0) => (Server::New(0), "CREATE ", 16),
-            (false, 1 | 2) => (Server::New(0), "INSERT INTO", 10),
+            (false, 1..=3) => (Server::New(0), "INSERT INTO", 10),
             (false, _) => (Server::Old(0), "SELECT ", 20),
             (true, 0 | 1) => (Server::New(0), RENAME, 8),
             (true, 2) => (Server::New(0), "SELECT ", 30),
+            (true, 3 | 4) => (Server::New(0), ATTACH, 3),
             (true, _) => (Server::Old(0), "SELECT ", 8),
         };
         Self {
@@ -66,7 +69,7 @@ impl Kill {
             side,
             text,
             nth: random.random_range(1..=least),
-            is_in_the_pause: is_finish && (text == RENAME || random.random_bool(0.8)),
+            is_in_the_pause: is_finish && ([RENAME, ATTACH].contains(&text) || random.random_bool(0.8)),
             // The longer delays reach into a publication.
             delay: Duration::from_millis(1 << random.random_range(0..if is_finish { 11 } else { 7 })),
         }
@@ -101,6 +104,9 @@ impl Kill {
 pub async fn play(stage: &mut Stage<'_>, seed: u64) -> Result<()> {
     let mut random = StdRng::seed_from_u64(seed);
     stage.old.sql(0, include_str!("schema.sql")).await?;
+    for server in stage.old.firsts() {
+        stage.old.sql(server, "CREATE TABLE ledger (version UInt64, note String) ENGINE = TinyLog").await?;
+    }
     if stage.old.servers.len() > 1 {
         stage.old.sql(0, include_str!("of_a_cluster.sql")).await?;
     }
@@ -110,13 +116,15 @@ pub async fn play(stage: &mut Stage<'_>, seed: u64) -> Result<()> {
         stage.old.sql(0, include_str!("refreshed.sql")).await?;
     }
     for turn in 1..=FIRST_TURNS {
-        stage.old.sql(0, &inserts(turn).join(";\n")).await?;
+        for server in stage.old.firsts() {
+            stage.old.sql(server, &inserts(turn * 10 + server as u64).join(";\n")).await?;
+        }
         if turn == 1 {
             // The writer ignores errors, so each of its statements is tried here.
             stage.old.sql(0, &changes(&mut random).join(";\n")).await?;
         }
     }
-    let mut writer = Writer::start(stage.old.clone(), seed, FIRST_TURNS + 1);
+    let mut writer = Writer::start(stage.old.clone(), seed, (FIRST_TURNS + 1) * 10);
     let kills =
         [(COPY, Kill::draw(&mut random, stage, false)), (FINISH, Kill::draw(&mut random, stage, true))];
     let mut struck = 0;
@@ -134,6 +142,8 @@ pub async fn play(stage: &mut Stage<'_>, seed: u64) -> Result<()> {
     }
     outcome.require(outcome.exit == Some(0), "exit code 0")?;
     outcome.passes_its_diff(stage).await?;
+    let added = format!("user = '{}' AND position(query, '{ATTACH}') > 0", stage.author());
+    outcome.require(!stage.new.servers[0].logged(&added).await?.is_empty(), "slices that were added")?;
     if refreshes {
         let is_fresh =
             "SELECT throwIf((SELECT groupArray(events) FROM summary) != [(SELECT count() FROM events)])";
@@ -215,7 +225,8 @@ async fn goes_on_as_the_source(stage: &Stage<'_>) -> Result<()> {
         side.sql(0, &inserts(1_000_000)[1..].join(";\n")).await?;
         side.sync().await?;
     }
-    for server in 0..stage.new.servers.len() {
+    // Only the first shard has got these inserts.
+    for server in 0..stage.new.firsts().get(1).copied().unwrap_or(stage.new.servers.len()) {
         let after = numbers(stage.new.sql(server, totals).await?);
         if after != [before[0] + 1, before[1] + 1] {
             return Err(Error::other("one insert into both rollups", format!("{before:?} became {after:?}")));

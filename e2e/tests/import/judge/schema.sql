@@ -17,7 +17,6 @@ CREATE MATERIALIZED VIEW a_second_rollup $on TO visitors
     AS SELECT day, uniqExactState(user) AS users, sumState(events) AS events FROM daily GROUP BY day;
 CREATE MATERIALIZED VIEW by_user $on ENGINE = $RSummingMergeTree PARTITION BY day ORDER BY user
     AS SELECT day, user, count() AS events FROM events GROUP BY day, user;
-CREATE TABLE ledger (version UInt64, note String) ENGINE = TinyLog;
 CREATE VIEW current_names $on AS SELECT id, name FROM names FINAL;
 CREATE DICTIONARY name_of $on (id UInt64, name String) PRIMARY KEY id
     SOURCE(CLICKHOUSE(DB '$db' TABLE 'current_names')) LAYOUT(HASHED()) LIFETIME(0)

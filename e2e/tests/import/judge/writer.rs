@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 
 const BETWEEN_WRITES: Duration = Duration::from_millis(250);
 const KEYS: u64 = 40;
+const TABLES: [&str; 9] = ["events", "users", "names", "sessions", "carts", "metrics", "daily", "visitors", "by_user"];
 
 /// One insert for each table that no view fills. `turn` is the version, and must grow.
 pub fn inserts(turn: u64) -> [String; 7] {
@@ -47,16 +48,19 @@ pub fn inserts(turn: u64) -> [String; 7] {
 }
 
 /// One write of each other kind. None of them waits for its effect.
-pub fn changes(random: &mut StdRng) -> [String; 5] {
+pub fn changes(random: &mut StdRng) -> [String; 7] {
     let day = format!("'2026-01-0{}'", random.random_range(1..=3));
     let key = random.random_range(0..KEYS);
     let table = ["events", "users"][random.random_range(0..2)];
+    let [merged, whole] = [(); 2].map(|()| TABLES[random.random_range(0..TABLES.len())]);
     [
         format!("DELETE FROM events WHERE user = {key} SETTINGS lightweight_deletes_sync = 0"),
         format!("ALTER TABLE {table} DELETE WHERE id % {KEYS} = {key} + 1"),
         format!("ALTER TABLE events UPDATE cents = cents + 1 WHERE user = {key} + 2"),
         format!("ALTER TABLE {table} DROP PARTITION {day} SETTINGS alter_sync = 0"),
         format!("OPTIMIZE TABLE {table} SETTINGS alter_sync = 0"),
+        format!("OPTIMIZE TABLE {merged} SETTINGS alter_sync = 0"),
+        format!("OPTIMIZE TABLE {whole} FINAL SETTINGS alter_sync = 0"),
     ]
 }
 
@@ -79,9 +83,9 @@ impl Writer {
             for turn in (first_turn..).take_while(|_| !stop.load(Ordering::SeqCst)) {
                 let (statement, server) =
                     (write(&mut random, turn), random.random_range(0..side.servers.len()));
-                // These tables' inserts read their earlier rows, and only one replica has the ledger.
-                let server =
-                    if statement.contains(" FINAL ") || statement.contains(" ledger ") { 0 } else { server };
+                // These tables' inserts read their earlier rows, and only one replica of a shard has the ledger.
+                let first = side.firsts().into_iter().rfind(|first| *first <= server).unwrap_or(0);
+                let server = if statement.contains(" FINAL ") || statement.contains(" ledger ") { first } else { server };
                 // A write fails while its server is down. Whatever it left is a part of the source.
                 let _ = side.sql(server, &statement).await;
                 tokio::time::sleep(BETWEEN_WRITES).await;
