@@ -27,8 +27,7 @@ pub(crate) const PLAIN_AGGREGATES: &[(&str, &str)] =
     &[("aggregate_functions_null_for_empty", "0"), ("empty_result_for_aggregation_by_empty_set", "0")];
 
 /// A source of `import` or `diff` may be too old for these settings of [`WHOLE`], [`THROWING`] and [`FIRST`].
-pub(super) const RECENT: &str =
-    "'use_query_cache', 'http_write_exception_in_output_format', 'timeout_overflow_mode_leaf'";
+pub(super) const RECENT: [&str; 3] = ["use_query_cache", "http_write_exception_in_output_format", "timeout_overflow_mode_leaf"];
 
 /// These are enough to read system tables.
 pub(crate) const FIRST: &str = "limit = 0, offset = 0, additional_table_filters = {}, additional_result_filter = '', \

@@ -195,9 +195,9 @@ impl Site {
 
 /// Gives the settings that the server is too old for. Fails if it is too old altogether.
 async fn unknown_settings(session: &Session) -> Result<Vec<String>> {
-    let select = format!(
-        "SELECT arrayStringConcat(arrayPushFront(arrayFilter(it -> it NOT IN (SELECT name FROM system.settings), [{RECENT}]), version()), ' ')"
-    );
+    // The login's profile still applies, and it may change what an aggregate gives.
+    let each = RECENT.map(|name| format!(", if(isNull((SELECT name FROM system.settings WHERE name = '{name}')), ' {name}', '')"));
+    let select = format!("SELECT concat(version(){})", each.concat());
     let answer = lines(session, &select).await?;
     let mut words = answer.iter().take(1).flat_map(|line| line.split(' '));
     match words.next() {

@@ -51,6 +51,13 @@ impl<'a> Partitions<'a> {
         Ok(Self { sides: sides.map(|it| it.0) })
     }
 
+    /// Gives the same for another copy, which has the definition, the database and the server of this one.
+    pub(crate) fn with_copy(&self, table: &str) -> Self {
+        let mut sides = self.sides.clone();
+        (sides.right.table.name.table, sides.right.stored_as) = (table.to_owned(), [table.to_owned()].into());
+        Self { sides }
+    }
+
     /// A table without parts is compared whole, whatever the id.
     pub(crate) async fn compare(&self, rows: &Selection<'_>) -> Result<Comparison> {
         let plan = self.plan(rows)?;

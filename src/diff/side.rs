@@ -18,6 +18,7 @@ const IS_NO_PATCH: &str = "NOT startsWith(partition_id, 'patch-')";
 const SPILLING: &str = "max_bytes_before_external_group_by = 268435456";
 const WORD_BYTES: usize = 8;
 
+#[derive(Clone)]
 pub(super) struct Side<'a> {
     pub site: &'a Site,
     pub cluster: Rc<Cluster>,

@@ -6,7 +6,7 @@ use super::report::State;
 use super::rules::marks::{Blocks, Change, Mark, Marks};
 use super::rules::names;
 use super::rules::object::Object;
-use super::rules::slices::{Partition, Proof, Rules, SLICES_MAX, Unit};
+use super::rules::slices::{Partition, Proof, Rules, Unit};
 use super::rules::ttl::Ttl;
 use super::shards::{READS_AT_ONCE, Shard};
 use super::table::{Listing, ShardCopy, Shared, Table};
@@ -59,8 +59,7 @@ pub(super) struct Copier<'a> {
     source: &'a Object,
     shard: &'a Shard,
     rules: Rules,
-    /// Each compares the source with the table of one slice.
-    sides: [OnceCell<Partitions<'a>>; SLICES_MAX],
+    sides: OnceCell<Partitions<'a>>,
 }
 
 /// The copy of one slice.
@@ -83,7 +82,7 @@ enum Verdict {
 impl<'a> Copier<'a> {
     pub(super) fn new(shared: &'a Shared<'a>, table: &'a Table, copy: &'a ShardCopy, source: &'a Object) -> Self {
         let (shard, rules) = (&shared.source.shards[copy.shard], table.rules(shared));
-        Self { shared, table, copy, source, shard, rules, sides: Default::default() }
+        Self { shared, table, copy, source, shard, rules, sides: OnceCell::new() }
     }
 
     pub(super) async fn settle(&self, open: &[String], mode: Mode) -> Result<Settled> {
@@ -357,13 +356,13 @@ impl<'a> Copier<'a> {
         self.copy.slice_tables[index].get_or_try_init(create).await.map(String::as_str)
     }
 
-    async fn sides(&self, index: usize) -> Result<&Partitions<'a>> {
+    async fn sides(&self, index: usize) -> Result<Partitions<'a>> {
         let Shard { old, new, .. } = self.shard;
         let open = async || {
-            let names = Pair { left: old.name(&self.source.name), right: new.name(self.slice_table(index).await?) };
+            let names = Pair { left: old.name(&self.source.name), right: new.name(&self.table.copy) };
             Partitions::open(Pair { left: &old.site, right: &new.site }, names.each()).await
         };
-        self.sides[index].get_or_try_init(open).await
+        Ok(self.sides.get_or_try_init(open).await?.with_copy(self.slice_table(index).await?))
     }
 
     async fn compare(&self, id: &str, unit: Unit, source: &Mark) -> Result<Comparison> {

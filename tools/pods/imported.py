@@ -19,6 +19,9 @@ SCHEMA = (
     "CREATE MATERIALIZED VIEW shop.visits_view TO shop.visits_daily AS SELECT day, sum(cents) AS cents FROM shop.visits GROUP BY day",
 )
 INSERT = "INSERT INTO shop.visits SELECT number, toDate('2026-11-01') + number % 3, number % 7 FROM numbers({}, {})"
+# With this threshold, the late row is copied alone.
+SLICES = "--slice-bytes=100"
+ADDED = "SELECT count() > 0 FROM system.query_log WHERE user = 'author' AND position(query, 'ATTACH PARTITION') > 0"
 READS = ("SELECT * FROM shop.visits ORDER BY id", "SELECT day, sum(cents) FROM shop.visits_daily GROUP BY day ORDER BY day")
 
 
@@ -80,8 +83,11 @@ def imported(bed: Bed) -> list[str]:
         for statement in (*SCHEMA, INSERT.format(0, 1000), *grants(snippets.IMPORT_SOURCE_GRANTS, password)):
             old(statement)
         seen = [run_job(bed)]
+        old("SYSTEM STOP MERGES shop.visits")
         old(INSERT.format(1000, 1))
-        seen += [run_job(bed, "--finish", "--yes"), check("rows of the source", old("SELECT count() FROM shop.visits"), "1001")]
+        seen += [run_job(bed, "--finish", "--yes", SLICES), check("rows of the source", old("SELECT count() FROM shop.visits"), "1001")]
+        members.sql("ch-0", "SYSTEM FLUSH LOGS")
+        seen.append(check("slices that were added", members.sql("ch-0", ADDED), "1"))
         for read in READS:
             source = old(read)
             same = [it == source for it in members.everywhere(read)]

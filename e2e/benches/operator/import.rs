@@ -9,10 +9,11 @@ use publication_e2e::error::Context;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Error, Result, paths};
+use serde_json::Value;
 use tokio::process::Command;
 
 use crate::bed::{self, DATABASE, SPACE};
-use crate::figures::{Figure, ms, printed};
+use crate::figures::{Figure, ms};
 use crate::idle::memory;
 
 const DAYS: u64 = 30;
@@ -21,7 +22,7 @@ const KEYS: &str = "PARTITION BY toDate(at) ORDER BY (user_id, at)";
 const FIRST_SECOND: u64 = 1_767_225_600;
 const SETTLES_WITHIN: Duration = Duration::from_secs(900);
 /// The command for `--stop-writers`. It returns when the benchmark has removed the file.
-const ASK: &str = "touch asked; while [ -e asked ]; do sleep 0.02; done";
+pub const ASK: &str = "touch asked; while [ -e asked ]; do sleep 0.02; done";
 
 const GOAL_TIMES_BY_HAND: f64 = 1.3;
 const GOAL_PAUSE_SHARE: f64 = 0.1;
@@ -31,12 +32,6 @@ const GOAL_SMALL_TABLES_PAUSE_MS: f64 = 20_000.0;
 const COMMAND_MIB_MAX: f64 = 100.0;
 
 pub async fn measure() -> Result<Vec<Figure>> {
-    let mut figures = printed(large_table().await?);
-    figures.extend(small_tables().await?);
-    Ok(figures)
-}
-
-async fn large_table() -> Result<Vec<Figure>> {
     let rows = bed::chosen("BENCH_ROWS", bed::sized(100_000_000, 30_000))?;
     let sides = Sides::start(1).await?;
     let (old, new) = (sides.source.member(0)?, sides.env.cluster.member(0)?);
@@ -57,12 +52,12 @@ async fn large_table() -> Result<Vec<Figure>> {
     long(new, &format!("DROP TABLE by_hand ON CLUSTER {CLUSTER} SYNC")).await?;
 
     let cpu = sides.settled_cpu_ms().await?;
-    let copy = sides.import(&[], "").await?;
+    let copy = sides.import(&[], async || Ok(())).await?;
     let copy_cpu = sides.settled_cpu_ms().await? - cpu + copy.cpu_ms;
     let last_rows = format!(
         "INSERT INTO events SELECT {rows} + number, 1, {FIRST_SECOND} + {DAYS} * 86400 - 1, 1 FROM numbers(1000)"
     );
-    let finish = sides.import(&["--finish", "--stop-writers", ASK], &last_rows).await?;
+    let finish = sides.import(&["--finish", "--stop-writers", ASK], async || long(old, &last_rows).await.map(drop)).await?;
     sides.require_equal("events", "events").await?;
 
     let name = format!("import of {rows} rows");
@@ -79,7 +74,7 @@ async fn large_table() -> Result<Vec<Figure>> {
     ])
 }
 
-async fn small_tables() -> Result<Vec<Figure>> {
+pub async fn small_tables() -> Result<Vec<Figure>> {
     let tables = bed::chosen("BENCH_TABLES", bed::sized(200, 3))?;
     let sides = Sides::start(2).await?;
     let old = sides.source.member(0)?;
@@ -89,34 +84,42 @@ async fn small_tables() -> Result<Vec<Figure>> {
             .await?;
     }
     let last_row = format!("INSERT INTO small_0 VALUES (1000, 0, {FIRST_SECOND}, 1)");
-    let run = sides.import(&["--finish", "--stop-writers", ASK], &last_row).await?;
+    let run = sides.import(&["--finish", "--stop-writers", ASK], async || long(old, &last_row).await.map(drop)).await?;
     sides.require_equal("merge('^small_')", "merge('^small_')").await?;
     let name = format!("import of {tables} small tables");
     Ok(vec![
         Figure::new(&name, "ms", ms(run.wall)).goal(GOAL_SMALL_TABLES_MS),
         Figure::new(format!("{name}: writers stop"), "ms", ms(run.pause)).goal(GOAL_SMALL_TABLES_PAUSE_MS),
+        Figure::new(format!("{name}: estimate of that"), "ms", run.estimate_ms()),
         Figure::new(format!("{name}: command's peak memory"), "MiB", run.peak_mib).goal(COMMAND_MIB_MAX),
     ])
 }
 
 /// The source is dropped first, because its data is in the environment's directory.
-struct Sides {
-    source: ClickHouseCluster,
-    env: Environment,
+pub struct Sides {
+    pub source: ClickHouseCluster,
+    pub env: Environment,
 }
 
 #[derive(Default)]
-struct Run {
-    wall: Duration,
+pub struct Run {
+    pub report: Value,
+    pub wall: Duration,
     /// It lasts from the request to stop the writers to the command's end.
-    pause: Duration,
+    pub pause: Duration,
     /// These two are sampled. The memory leaves out the program's file.
     cpu_ms: f64,
     peak_mib: f64,
 }
 
+impl Run {
+    pub fn estimate_ms(&self) -> f64 {
+        self.report["estimatedPauseSeconds"].as_f64().unwrap_or_default() * 1_000.0
+    }
+}
+
 impl Sides {
-    async fn start(replicas: usize) -> Result<Self> {
+    pub async fn start(replicas: usize) -> Result<Self> {
         let env = bed::start("import", replicas, false).await?;
         env.cluster.create_database(DATABASE).await?;
         bed::as_after_init(&env).await?;
@@ -127,7 +130,7 @@ impl Sides {
     }
 
     /// Waits until no server merges, and gives the processor time that the servers of both sides have used so far.
-    async fn settled_cpu_ms(&self) -> Result<f64> {
+    pub async fn settled_cpu_ms(&self) -> Result<f64> {
         let mut total = 0.0;
         for server in self.source.members.iter().chain(&self.env.cluster.members) {
             let busy =
@@ -144,7 +147,7 @@ impl Sides {
         Ok(total)
     }
 
-    async fn require_equal(&self, old: &str, new: &str) -> Result<()> {
+    pub async fn require_equal(&self, old: &str, new: &str) -> Result<()> {
         let checksum = |table| format!("SELECT count(), sum(cityHash64(*)) FROM {table}");
         let theirs = long(self.source.member(0)?, &checksum(old)).await?;
         for server in &self.env.cluster.members {
@@ -156,13 +159,14 @@ impl Sides {
         Ok(())
     }
 
-    /// `last_write` runs on the source when the command asks to stop the writers.
-    async fn import(&self, arguments: &[&str], last_write: &str) -> Result<Run> {
+    /// `stop_writers` runs when the command asks for that.
+    pub async fn import(&self, arguments: &[&str], stop_writers: impl AsyncFn() -> Result<()>) -> Result<Run> {
         let (old, new) = (self.source.member(0)?, self.env.cluster.member(0)?);
         let mut command = Command::new(paths::operator()?);
         command.args(["import", DATABASE, "-n", SPACE, "--cluster", &format!("{PLATFORM}/{CLUSTER_OBJECT}")]);
         command
             .args(arguments)
+            .args(["-o", "json"])
             .env("CLICKHOUSE_CLUSTER", CLUSTER)
             .env("KUBECONFIG", self.env.control_plane.kubeconfig());
         for (prefix, server) in [("CLICKHOUSE_FROM", old), ("CLICKHOUSE", new)] {
@@ -185,18 +189,19 @@ impl Sides {
             run.cpu_ms = bed::cpu_ms(pid).unwrap_or(run.cpu_ms);
             if asked.exists() {
                 stopped = Some(Instant::now());
-                long(old, last_write).await?;
+                stop_writers().await?;
                 std::fs::remove_file(&asked).context("answer import")?;
             }
         };
         if !output.status.success() {
             return Err(Error::other("import", String::from_utf8_lossy(&output.stderr)));
         }
+        run.report = serde_json::from_slice(&output.stdout).context("the report")?;
         Ok(Run { wall: begun.elapsed(), pause: stopped.map(|it| it.elapsed()).unwrap_or_default(), ..run })
     }
 }
 
 /// Runs a statement in the database, without the time limit of other statements.
-async fn long(server: &Client, statement: &str) -> Result<String> {
+pub async fn long(server: &Client, statement: &str) -> Result<String> {
     query(server.index, server.http(), server.login(), statement, &[("database", DATABASE)]).await
 }

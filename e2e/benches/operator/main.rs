@@ -18,6 +18,7 @@ mod placement;
 mod profile;
 mod rebuild;
 mod sets;
+mod slices;
 
 use figures::Figure;
 use futures::FutureExt;
@@ -54,6 +55,8 @@ async fn main() -> Result<()> {
         ("replicate", rebuild::replicate::measure().boxed_local()),
         ("diff", rebuild::diff::measure().boxed_local()),
         ("import", import::measure().boxed_local()),
+        ("import-tables", import::small_tables().boxed_local()),
+        ("import-slices", slices::measure().boxed_local()),
         (LARGE, rebuild::large::measure().boxed_local()),
     ];
     let names = parts.each_ref().map(|(name, _)| *name);

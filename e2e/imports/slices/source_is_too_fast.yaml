@@ -6,7 +6,7 @@ steps:
   - old: |
       INSERT INTO events SELECT number, repeat('x', 10000) FROM system.numbers
       SETTINGS max_block_size = 500, min_insert_block_size_rows = 500, max_execution_speed = 2000, timeout_before_checking_execution_speed = 0,
-        max_execution_time = 75, timeout_overflow_mode = 'break'
+        max_execution_time = 55, timeout_overflow_mode = 'break'
     background: true
   - run: import $db.events --max-bytes-per-second 40Mi --max-threads 1 --finish --stop-writers $ask --wait 2s
     errors: [[changes as fast as it is copied, Nothing was published, --wait]]

@@ -92,6 +92,9 @@ impl NewCluster {
     /// Adds the second shard to the cluster, and runs `init` again.
     pub async fn grow(&mut self) -> Result<()> {
         self.env.cluster.list_all_but(&[]).await?;
+        let mut access = self.spec["access"].clone();
+        access[0]["databases"] = json!([{"name": "shop"}]);
+        self.amend(&json!({"access": access})).await?;
         init(&self.env, true).await?;
         self.open_every_database().await
     }
