@@ -1,4 +1,4 @@
-//! Decides which changes one rebuild can combine, for the commands and for `plan`. The CRD has its own rules for the API server.
+//! Decides which changes one rebuild can combine, for `plan`. The CRD has its own rules for the API server.
 
 use super::{RebuildDefinition, TableRebuildSpec};
 use publication_protocol::types::code::ErrorCode;
@@ -6,17 +6,12 @@ use publication_protocol::types::finding::Finding;
 use publication_protocol::types::rule::Rule;
 
 /// Gives the changes that cannot go with this one. Each has the name of its option, and each pair is listed once.
-pub(crate) fn excluded_by(change: &str) -> impl Iterator<Item = &'static str> {
+fn excluded_by(change: &str) -> impl Iterator<Item = &'static str> {
     let others = match change {
         "definition" => "order_by partition_by engine",
-        "undo" => "order_by partition_by engine definition",
-        "if_changed" => "set undo backfill rebalance",
-        "where" => "undo rebalance",
-        "backfill" => "set undo rebalance",
-        "rebalance" => "undo",
-        "replicate" => {
-            "order_by partition_by engine definition undo if_changed drop_column set where backfill rebalance"
-        }
+        "where" => "rebalance",
+        "backfill" => "set rebalance",
+        "replicate" => "order_by partition_by engine definition drop_column set where backfill rebalance",
         _ => "",
     };
     others.split_whitespace()

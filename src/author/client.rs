@@ -37,6 +37,8 @@ pub(crate) struct Login {
     pub url: String,
     pub user: String,
     pub password: String,
+    /// What to do if the server refuses the user or the password.
+    pub if_refused: String,
     pub tls: TlsMaterial,
 }
 
@@ -48,6 +50,7 @@ pub(super) struct Client {
     pub label: String,
     pub user: String,
     pub password: String,
+    pub if_refused: String,
     /// These fields go with each statement in a form, because servers and proxies log URLs.
     pub form: Vec<(String, String)>,
     /// The server is too old for these settings, so they are not sent.
@@ -80,8 +83,17 @@ impl Client {
             .http1_max_headers(HEADERS_MAX)
             .http1_max_buf_size(HEAD_BYTES_MAX)
             .build(connector);
-        let Login { user, password, .. } = login;
-        Ok(Self { http, url, label, user, password, form: Vec::new(), unknown_settings: Vec::new() })
+        let Login { user, password, if_refused, .. } = login;
+        Ok(Self {
+            http,
+            url,
+            label,
+            user,
+            password,
+            if_refused,
+            form: Vec::new(),
+            unknown_settings: Vec::new(),
+        })
     }
 
     async fn send(&self, sql: Body, settings: &[(&str, &str)]) -> Result<http::Response<Incoming>> {

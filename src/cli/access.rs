@@ -22,10 +22,10 @@ const AGENT: &str = concat!("publication-operator/", env!("CARGO_PKG_VERSION"));
 #[group(skip)]
 pub(crate) struct Access {
     /// Path of the kubeconfig. Defaults to $KUBECONFIG or ~/.kube/config.
-    #[arg(long, global = true, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = HEADING)]
+    #[arg(long, global = true, hide_short_help = true, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = HEADING)]
     kubeconfig: Option<OsString>,
     /// Kubeconfig context to use. Defaults to the current context.
-    #[arg(long, global = true, value_name = "NAME", help_heading = HEADING)]
+    #[arg(long, global = true, hide_short_help = true, value_name = "NAME", help_heading = HEADING)]
     context: Option<String>,
 }
 

@@ -6,6 +6,7 @@ use super::failure::Failure;
 use super::inspect::report::{self, Report};
 use super::inspect::{At, Cluster, Found, find, screen};
 use super::output::{Format, for_people, note, put, tell};
+use super::shared::SharedOptions;
 use super::target::TableArgs;
 use crate::api::{Decision, LocalClusterRef, PublicationVerdict, PublicationVerdictSpec};
 use crate::cli::confirm;
@@ -25,7 +26,6 @@ use std::process::ExitCode;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
-#[command(mut_args = At::optional)]
 pub(crate) struct Args {
     #[command(flatten)]
     at: At,
@@ -41,13 +41,13 @@ pub(crate) struct Args {
     #[arg(long)]
     reason: String,
     /// Skip the confirmation and decide on the current evidence.
-    #[arg(long)]
+    #[arg(yes_option())]
     yes: bool,
     /// Skip the confirmation if the evidence still has this digest, as printed by `inspect`.
     #[arg(long)]
     evidence_digest: Option<String>,
     /// Output format. json and yaml never prompt, and need --evidence-digest.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
 }
 

@@ -9,6 +9,7 @@ use super::failure::Failure;
 use super::named::{self, Named};
 use super::output::{Format, for_people, note, put, tell};
 use super::printed::shell_word;
+use super::shared::SharedOptions;
 use super::target::has_ended;
 use crate::api::{ClusterPublication, PublicationApproval, PublicationApprovalSpec, PublicationRef};
 use crate::cli::confirm;
@@ -31,20 +32,19 @@ const DIGEST_CHARS: usize = 12;
 pub(super) struct Args {
     /// DATABASE.TABLE, or the name of a ClusterPublication, PublicationSet or TableRebuild. Write set/NAME or rebuild/NAME if several have it.
     name: String,
-    /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
     /// Why you approve. Stored in the PublicationApproval.
     #[arg(long)]
     reason: Option<String>,
     /// Skip the confirmation and approve what the status shows now.
-    #[arg(long)]
+    #[arg(yes_option())]
     yes: bool,
     /// Skip the confirmation if `status.approvalDigest` still has this value.
     #[arg(long)]
     digest: Option<String>,
     /// Output format. json and yaml never prompt, and need --digest or --yes.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     access: Access,

@@ -2,10 +2,13 @@
 
 use super::access::Access;
 use super::failure::{Failure, Stop};
+use super::interrupt::INTERRUPTED;
+use super::login::Connection;
 use super::output::{Format, note, put, render, tell};
 use super::printed::as_typed;
-use super::publish::{Connection, Place};
-use super::submit::{self, Kube};
+use super::publish::Place;
+use super::shared::{SharedOptions, duration};
+use super::submit::Kube;
 use super::target::reference;
 use super::{clusters, confirm, exit};
 use crate::api::ClusterRef;
@@ -23,16 +26,14 @@ pub(super) const EXIT_CODES: &str = "Exit code: 0 nothing failed and a publicati
 const WIDTH: usize = 110;
 
 #[derive(Debug, clap::Args)]
-#[command(mut_args = Connection::always)]
 pub(super) struct Args {
     /// The database in which the scratch tables are created.
     #[arg(value_name = "DATABASE", value_parser = NonEmptyStringValueParser::new())]
     database: String,
-    /// The PublicationCluster. Defaults to the only one that the namespace may use.
-    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    #[arg(cluster_option())]
     cluster: Option<ClusterRef>,
     /// A namespace that may publish to the database. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
     /// Try only this feature. Repeat it, or separate features with commas.
     #[arg(long, value_name = "NAME", value_enum, value_delimiter = ',')]
@@ -41,13 +42,12 @@ pub(super) struct Args {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     report: Option<PathBuf>,
     /// How long the operator may take for each publication or rebuild, from 10s to 1h.
-    #[arg(long, value_name = "DURATION", value_parser = timeout, default_value = "5m")]
+    #[arg(timeout_option(), value_parser = timeout, default_value = "5m")]
     timeout: Duration,
-    /// Skip the confirmation.
-    #[arg(long)]
+    #[arg(yes_option())]
     yes: bool,
     /// Output format. json and yaml print the report, never prompt, and need --yes.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     connection: Connection,
@@ -56,7 +56,7 @@ pub(super) struct Args {
 }
 
 fn timeout(text: &str) -> Result<Duration, String> {
-    let time = submit::duration(text)?;
+    let time = duration(text)?;
     (10..=3600).contains(&time.as_secs()).then_some(time).ok_or_else(|| "give 10s to 1h".to_owned())
 }
 
@@ -132,7 +132,7 @@ fn stopped(why: &Verdict) -> Stop {
 /// The first signal lets the run clean up and report. The second ends it at once.
 async fn second_signal(kube: &mut Kube, bench: &Bench) -> Stop {
     kube.interrupted_or_late(None).await;
-    bench.halted.get_or_init(|| "interrupted by a signal");
+    bench.halted.get_or_init(|| INTERRUPTED);
     let caught: Result<(), Failure> = kube.catch_signals(None);
     note("Removing the tables and objects. A second Ctrl-C leaves that to the next run.");
     match caught {

@@ -1,6 +1,7 @@
 //! Runs a command to its end, and turns its result into an exit code and a message.
 
 use super::failure::{Failure, Stop};
+use super::interrupt::INTERRUPTED;
 use super::output::note;
 use super::printed::as_typed;
 use crate::api::Outcome;
@@ -46,6 +47,12 @@ pub(super) fn exit_code(outcome: Option<Outcome>) -> u8 {
 pub(super) fn could_not_tell(error: &Failure) -> ExitCode {
     eprintln!("error: {}", as_typed(&causes(error.as_ref())));
     ExitCode::from(COULD_NOT_TELL)
+}
+
+/// Ends the process at a signal.
+pub(super) fn interrupted() {
+    note(&format!("error: {INTERRUPTED}"));
+    std::process::exit(COULD_NOT_TELL.into());
 }
 
 /// Ends a command whose line is wrong in a way that the parser does not see.

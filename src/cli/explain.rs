@@ -3,7 +3,8 @@
 
 use super::exit::{COULD_NOT_TELL, USAGE, ended};
 use super::output::{Format, tell};
-use super::{printed, rules, words};
+use super::shared::SharedOptions;
+use super::{printed, risks, rules, words};
 use crate::presentation::pages::{self, closest, meaning, page};
 use crate::presentation::text::columns;
 use clap::Args as ClapArgs;
@@ -14,11 +15,10 @@ use std::process::ExitCode;
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Args {
-    /// An error code (`status.error.code`), a cause (`status.cause`), a condition reason, or a rule such as B-7.
-    /// Omit it to list all codes, causes and reasons.
+    /// An error code (`status.error.code`), a cause (`status.cause`), a condition reason, a risk of --accept, or a rule such as B-7.
+    /// Omit it to list all codes, causes, reasons and risks.
     code: Option<String>,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
 }
 
@@ -58,26 +58,30 @@ pub fn explain(name: &str) -> Result<Topic, String> {
         let page = Some(rules::shown(&rule));
         return Ok(Topic { name: rule.id, meaning: rule.demands.replace('`', ""), page });
     }
-    if let Some(word) = words::find(name) {
+    if let Some(word) = all_words().find(|word| word.name.eq_ignore_ascii_case(name.trim())) {
         let page = Some(words::shown(&word));
         return Ok(Topic { name: word.name, meaning: words::sentence(word.meaning), page });
     }
-    let known = words::all().into_iter().map(|word| word.name);
+    let known = all_words().map(|word| word.name);
     let known = ErrorCode::ALL.iter().map(|code| code.as_str()).chain(known);
     let near: Vec<&str> = rules::near(name).into_iter().chain(closest(name, known)).collect();
     let hint = if near.is_empty() {
-        "`publication-operator explain` lists the codes, causes and reasons, and docs/reference/rules.md lists the rules".to_owned()
+        "`publication-operator explain` lists the codes, causes, reasons and risks, and docs/reference/rules.md lists the rules".to_owned()
     } else {
         format!("did you mean {}?", near.join(", "))
     };
-    Err(format!("{name:?} is not an error code, rule, cause or reason; {hint}"))
+    Err(format!("{name:?} is not an error code, rule, cause, reason or risk; {hint}"))
 }
 
 /// All codes, then all words, with their meaning.
 pub fn list() -> Vec<Topic> {
     let codes = ErrorCode::ALL.iter().map(|code| (code.as_str(), meaning(*code)));
-    let words = words::all().into_iter().map(|word| (word.name, words::sentence(word.meaning)));
+    let words = all_words().map(|word| (word.name, words::sentence(word.meaning)));
     codes.chain(words).map(|(name, meaning)| Topic { name, meaning, page: None }).collect()
+}
+
+fn all_words() -> impl Iterator<Item = words::Word> {
+    words::all().into_iter().chain(risks::all())
 }
 
 /// A line for each.

@@ -9,6 +9,7 @@ use super::grant_statement::{NO_PREFIXES, drop_repeated_engines, grant, on_each,
 use super::inspect::At;
 use super::output::{Format, put, render};
 use super::request_grants;
+use super::shared::SharedOptions;
 use crate::api::PublicationCluster;
 use crate::cluster_access::credentials::{check_user_as_caller, user_as_caller};
 use crate::cluster_access::{no_cluster, scope, scopes};
@@ -29,7 +30,6 @@ const FAMILIES: [&str; 6] = ["", "Replacing", "Summing", "Aggregating", "Collaps
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
-#[command(mut_args = At::optional)]
 pub(crate) struct Args {
     #[command(flatten)]
     at: At,
@@ -58,7 +58,7 @@ pub(crate) struct Args {
     #[arg(long)]
     dbt: bool,
     /// Output format. `table` prints SQL.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
 }
 

@@ -4,7 +4,7 @@
 //! `inspect`, `placement` (reclaim), `plan`, `prune`, `publish`, `rebuild` (with backfill, rebalance and replicate), `receipt`, `repair`,
 //! `run`, `status` and `tables`.
 //!
-//! The other files are shared helpers, and import no command. For example, `access` connects to Kubernetes, `named` and `target`
+//! The other files are shared helpers, and import no command. For example, `shared` and `login` declare the common options, `access` connects to Kubernetes, `named` and `target`
 //! find what a name means, `submit` creates a publication, `display` shows its status, `output` prints, and `exit` ends a command.
 //! Each file imports only earlier ones, in the order that tests/layers.rs lists.
 
@@ -32,6 +32,8 @@ mod import;
 mod init;
 pub mod inspect;
 mod installer;
+mod interrupt;
+mod login;
 mod named;
 mod offenders;
 pub mod output;
@@ -49,8 +51,10 @@ mod remains;
 mod remote_plan;
 mod repair;
 mod request_grants;
+pub mod risks;
 pub mod rules;
 pub mod run;
+mod shared;
 pub mod status;
 mod submit;
 mod tables;
@@ -101,6 +105,10 @@ pub fn start(words: Vec<OsString>) -> ExitCode {
 
 /// Runs a command; the exit code says how it went.
 pub fn main(cli: Cli) -> ExitCode {
+    if !matches!(cli.command, Command::Run(_)) {
+        // Without it, the signals still end the process.
+        let _ = interrupt::unless_caught(exit::interrupted);
+    }
     let result = match cli.command {
         // Taken for a limit, it would be none: the operator would publish everywhere.
         Command::Run(_) if cli.namespace.is_some() => {
@@ -115,9 +123,9 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::History(args) => return history::main(&args),
         Command::Rollback(args) => return history::rollback::main(&args),
         Command::Rebuild(args) => return rebuild::main(&args),
-        Command::Backfill(args) => return Task::Backfill.main(*args),
-        Command::Rebalance(args) => return Task::Rebalance.main(*args),
-        Command::Replicate(args) => return Task::Replicate.main(*args),
+        Command::Backfill(args) => return Task::Backfill.main((*args).into()),
+        Command::Rebalance(args) => return Task::Rebalance.main((*args).into()),
+        Command::Replicate(args) => return Task::Replicate.main((*args).into()),
         Command::Import(args) => return import::main(&args),
         Command::Diff(args) => return diff::main(&args),
         Command::Plan(args) => return plan::main(&args),

@@ -37,7 +37,7 @@ pub(super) enum Command {
         #[arg(long)]
         out: Option<PathBuf>,
     },
-    /// Publish a table, or the result of a query, and wait for the outcome.
+    /// Replace the rows of a table with those of a query, a file or a loaded table. With --order-by, it also creates a table.
     #[command(after_help = submit::EXIT_CODES)]
     Publish(Box<publish::Args>),
     /// List each target with its rows, age, last outcome and last rebuild. Does not connect to ClickHouse.
@@ -53,19 +53,19 @@ pub(super) enum Command {
     #[command(after_help = rebuild::EXIT_CODES)]
     Rebuild(Box<rebuild::Args>),
     /// Fill a table anew from the materialized views that write to it, while clients insert.
-    #[command(after_help = Task::Backfill.exit_codes(), mut_args = |arg| Task::Backfill.option(arg))]
-    Backfill(Box<rebuild::Args>),
+    #[command(after_help = Task::Backfill.exit_codes())]
+    Backfill(Box<rebuild::Backfill>),
     /// Move each row of a table to the shard that its Distributed table selects, while clients insert.
-    #[command(after_help = Task::Rebalance.exit_codes(), mut_args = |arg| Task::Rebalance.option(arg))]
-    Rebalance(Box<rebuild::Args>),
+    #[command(after_help = Task::Rebalance.exit_codes())]
+    Rebalance(Box<rebuild::Rebalance>),
     /// Turn the plain copies of a table, or of a database's tables, into one replicated table, while clients insert.
-    #[command(after_help = Task::Replicate.exit_codes(), mut_args = |arg| Task::Replicate.option(arg))]
-    Replicate(Box<rebuild::Args>),
+    #[command(after_help = Task::Replicate.exit_codes())]
+    Replicate(Box<rebuild::Replicate>),
     /// Move a database from another cluster while its application runs, compare every row, and publish it.
     #[command(after_help = import::EXIT_CODES, mut_args = import::option)]
     Import(Box<import::Args>),
     /// Check whether two tables or databases have the same rows, and show those that differ. Read-only. Needs no Kubernetes.
-    #[command(after_help = diff::EXIT_CODES, mut_args = diff::option)]
+    #[command(after_help = diff::EXIT_CODES)]
     Diff(Box<diff::Args>),
     /// Check whether a publication would be admitted, and show the statements that would run. Read-only.
     #[command(after_help = "Exit code: 0 admissible, 1 blocked, 2 waiting, 3 could not tell.")]
@@ -78,18 +78,18 @@ pub(super) enum Command {
         after_help = "Exit code: 0 approved, 1 not approved, 3 could not tell. See docs/guides/checks.md."
     )]
     Approve(approve::Args),
-    /// Explain an error code, a rule, a cause or a condition reason. Works offline.
+    /// Explain an error code, a risk, a rule, a cause or a condition reason. Works offline.
     #[command(after_help = "Exit code: 0 printed, 64 unknown code, rule, cause or reason.")]
     Explain(explain::Args),
     /// Show a table's Keeper record, its replicas, its DDL queue entries and the evidence digest. Read-only.
     #[command(after_help = "Exit code: 0 shown, 3 could not tell.")]
     Inspect(inspect::Args),
-    /// Read a ClickHouse cluster and print a PublicationCluster, the SQL for its user and missing server settings. With --apply, set it up.
+    /// Set up a ClickHouse cluster for the operator. Without --apply, it only prints the PublicationCluster, the SQL and missing server settings.
     #[command(
         after_help = "Exit code: 0 printed, 1 printed but the servers need a change, 2 printed with an unverified endpoint, 3 could not tell. With --apply: 0 ready, 1 refused or blocked, 2 not ready yet, 3 could not tell."
     )]
     Init(Box<init::Args>),
-    /// Run the operator's checks on a PublicationCluster. Read-only without --self-test.
+    /// Check the operator, the servers and the grants of a PublicationCluster. Changes nothing in ClickHouse without --self-test.
     #[command(after_help = "Exit code: 0 healthy, 1 blocked, 2 waiting, 3 could not tell.")]
     Doctor(doctor::Args),
     /// Try every feature on small scratch tables in a database, and check the rows on every replica.

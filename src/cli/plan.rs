@@ -7,6 +7,7 @@ use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
 use super::output::{Format, note, tell};
 use super::remote_plan;
+use super::shared::SharedOptions;
 use crate::api::PlanMode;
 use crate::planner::{Answer, Look, answer, placement};
 use clap::{Args as ClapArgs, ValueHint};
@@ -23,13 +24,12 @@ pub(crate) struct Args {
     #[arg(short, long, value_hint = ValueHint::FilePath)]
     filename: PathBuf,
     /// Namespace to use if the manifest has none. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
     /// Do not run `spec.checks`, which read the whole candidate.
     #[arg(long)]
     skip_checks: bool,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     access: Access,

@@ -4,10 +4,10 @@ use super::access::Access;
 use super::exit::{block_on, could_not_tell, usage_error};
 use super::failure::Failure;
 use super::output::{Format, tell};
-use super::submit::{cluster, duration};
+use super::shared::{SharedOptions, duration};
 use super::tables::age;
 use super::target::{reference, split};
-use super::{clusters, confirm};
+use super::{clusters, confirm, interrupt};
 use crate::api::{
     ClusterRef, PinnedTable, PruneState, PrunedTable, PublicationPrune, PublicationPruneSpec,
     PublicationPruneStatus,
@@ -32,26 +32,24 @@ pub(super) struct Args {
     /// The table whose candidates are dropped.
     #[arg(value_name = "DATABASE.TABLE", required_unless_present = "database")]
     target: Option<String>,
-    /// The PublicationCluster. Defaults to that of the table's earlier publications, or to the only one that the namespace may use.
-    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = cluster)]
+    #[arg(cluster_option())]
     cluster: Option<ClusterRef>,
     /// Database of the candidates. Without a table, those of all its tables are dropped.
     #[arg(long, value_name = "NAME")]
     database: Option<String>,
     /// A namespace that may publish to the database. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
     /// Keep tables that changed within this time. At least 1h applies to a table that no failed publication names.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "1d")]
     older_than: Duration,
     /// Only list the candidates.
-    #[arg(long, conflicts_with = "yes")]
+    #[arg(dry_run_option())]
     dry_run: bool,
-    /// Skip the confirmation.
-    #[arg(long)]
+    #[arg(yes_option())]
     yes: bool,
     /// Output format. json and yaml never prompt, and need --yes or --dry-run.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     access: Access,
@@ -136,7 +134,7 @@ async fn ask(
     let answer = tokio::select! {
         answer = answered(api, &name) => answer,
         // A handler that the listing installed would swallow Ctrl-C at the prompt.
-        _ = tokio::signal::ctrl_c(), if drops => Err("interrupted. A drop that has begun continues".into()),
+        () = interrupt::caught(), if drops => Err("interrupted. A drop that has begun continues".into()),
     };
     if let Err(error) = api.delete(&name, &DeleteParams::default()).await {
         eprintln!("warning: PublicationPrune {name} is left; delete it yourself: {error}");

@@ -4,6 +4,7 @@ use super::access::Access;
 use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
 use super::output::{Format, tell};
+use super::shared::SharedOptions;
 use super::target::{self, Table};
 use super::{named, rebuild};
 use crate::api::{ClusterPublication, Outcome, RebuildPhase, TableRebuild};
@@ -18,14 +19,12 @@ use std::process::ExitCode;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Namespace of the publications. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
     /// Read the publications of every namespace.
     #[arg(short = 'A', long)]
     all_namespaces: bool,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     access: Access,

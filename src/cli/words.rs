@@ -25,7 +25,11 @@ pub struct Word {
 
 /// Every word, in the pages' order.
 pub fn all() -> Vec<Word> {
-    PAGES.iter().flat_map(|page| page.lines().filter_map(row)).collect()
+    PAGES.into_iter().flat_map(of_page).collect()
+}
+
+pub(super) fn of_page(page: &'static str) -> impl Iterator<Item = Word> {
+    page.lines().filter_map(row)
 }
 
 fn row(line: &'static str) -> Option<Word> {
@@ -37,11 +41,6 @@ fn row(line: &'static str) -> Option<Word> {
         _ => return None,
     };
     Some(Word { name, stands_in, meaning, remedy })
-}
-
-/// The word of this name, in any case.
-pub fn find(name: &str) -> Option<Word> {
-    all().into_iter().find(|word| word.name.eq_ignore_ascii_case(name.trim()))
 }
 
 /// A word for people.

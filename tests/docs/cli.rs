@@ -33,7 +33,7 @@ fn every_command_has_its_section_with_options_and_exit_codes() {
             let known = named(text) || named(shared) || named(for_all) || option == "output";
             assert!(known, "{}: --{option} is not in docs/reference/cli.md", command.get_name());
         }
-        let help = command.get_after_help().unwrap().to_string();
+        let help = command.get_after_long_help().unwrap().to_string();
         let codes = help.split(" See docs/").next().unwrap();
         assert!(text.contains(codes), "{}: {codes:?} is not in docs/reference/cli.md", command.get_name());
     }

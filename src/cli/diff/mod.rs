@@ -6,8 +6,10 @@ mod subject;
 use super::display::changes::seconds;
 use super::exit::{self, COULD_NOT_TELL, REFUSED, usage_error};
 use super::failure::Stop;
+use super::login::{Connection, DEFAULT_USER, Login};
 use super::output::{Format, note, tell};
-use super::publish::{Connection, Login, redraw};
+use super::publish::redraw;
+use super::shared::SharedOptions;
 use crate::author::{Error, Reach, Session, Site};
 use crate::diff::{self, Filter, Options, Pair, Report, Subject, Verdict};
 use crate::wait::Wait;
@@ -70,8 +72,7 @@ pub(super) struct Args {
     /// Threads of each query. Defaults to the login's profile.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     max_threads: Option<u32>,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     connection: Connection,
@@ -124,9 +125,10 @@ impl Source {
     pub(super) fn session(&self) -> Option<Result<Session, Stop>> {
         let login = Login {
             url: self.url()?,
-            user: self.from_user.as_deref().filter(|it| !it.is_empty()).unwrap_or("default"),
+            user: self.from_user.as_deref().filter(|it| !it.is_empty()).unwrap_or(DEFAULT_USER),
             password_file: self.from_password_file.as_deref(),
             ca_file: self.from_ca_file.as_deref(),
+            if_refused: "check CLICKHOUSE_FROM_USER or --from-user, and CLICKHOUSE_FROM_PASSWORD or --from-password-file",
             password_variable: "CLICKHOUSE_FROM_PASSWORD",
             prefix: "--from-",
         };
@@ -137,24 +139,12 @@ impl Source {
     }
 }
 
-/// Words the options of the login for this command.
-pub(super) fn option(arg: clap::Arg) -> clap::Arg {
-    match arg.get_id().as_str() {
-        "clickhouse_user" => {
-            Connection::always(arg).help("Your own ClickHouse user. Defaults to the user default")
-        }
-        "clickhouse_cluster" => Connection::always(arg)
-            .help("Name of the cluster in system.clusters. Needed only if the server is in several"),
-        _ => Connection::always(arg),
-    }
-}
-
 pub(super) fn main(args: &Args) -> ExitCode {
     let prepared = subject::of(args).map_err(Stop::Refused).and_then(|subject| {
         let reads_other = matches!(subject, Subject::Tables(_) | Subject::Databases(_));
         Ok((
             subject,
-            args.connection.session_or_default("the rows are read")?,
+            args.connection.session_for("the rows are read")?,
             args.from.session().filter(|_| reads_other).transpose()?,
         ))
     });
@@ -214,7 +204,7 @@ async fn compare(
     tokio::select! {
         report = diff::run(Pair { left: sites[0], right: &own }, subject, &options, &begins) => Ok(report),
         // The servers end the reads when their connections close.
-        Ok(()) = tokio::signal::ctrl_c() => Err(Error::Unavailable("interrupted".to_owned())),
+        () = super::interrupt::caught() => Err(Error::Unavailable("interrupted".to_owned())),
         never = redraw(1_000, async |wait| progress(&sites, &step, wait).await) => match never {},
     }
 }

@@ -22,18 +22,20 @@ use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
 use super::inspect::At;
 use super::output::{Format, put, tell};
+use super::shared::SharedOptions;
 use clap::Args as ClapArgs;
 use std::process::ExitCode;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
-#[command(mut_args = At::optional)]
 pub(crate) struct Args {
     #[command(flatten)]
     at: At,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
+    /// Also list the checks that have passed, and the rule of each finding.
+    #[arg(verbose_option())]
+    verbose: bool,
     /// Test compare-and-swap and EXCHANGE on scratch tables in the control database, then drop those tables.
     #[arg(long)]
     self_test: bool,

@@ -66,7 +66,7 @@ pub(super) async fn run(connection: &Arc<Connection>, ddl: DistributedDdl, inven
     let mut run = Run { tables, ddl, inventory, first, operation, owed, steps, checks };
     let interrupted = tokio::select! {
         () = run.parts() => false,
-        _ = tokio::signal::ctrl_c() => true,
+        () = crate::cli::interrupt::caught() => true,
     };
     if interrupted {
         let evidence = "the self-test was interrupted and drops its scratch tables".to_owned();

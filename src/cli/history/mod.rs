@@ -10,7 +10,7 @@ use super::access::Access;
 use super::exit;
 use super::failure::Stop;
 use super::output::{Format, tell};
-use super::submit;
+use super::shared::SharedOptions;
 use crate::api::ClusterRef;
 use clap::Args as ClapArgs;
 use std::process::ExitCode;
@@ -25,17 +25,14 @@ struct Which {
     /// Database of the table. Needed only if the name can mean several tables.
     #[arg(long, value_name = "NAME")]
     database: Option<String>,
-    /// The PublicationCluster. Defaults to that of the table's earlier publications, or to the only one that the namespace may use.
-    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    #[arg(cluster_option())]
     cluster: Option<ClusterRef>,
     /// Read the Keeper record instead of the publications' status. Needs the PublicationCluster's Secret.
     #[arg(long)]
     live: bool,
-    /// Namespace of the ClusterPublications. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     access: Access,

@@ -6,12 +6,14 @@ use crate::api::{ClusterPublication, Restore, Retain};
 use crate::author::Session;
 use crate::cli::exit::{self, REFUSED};
 use crate::cli::failure::Stop;
+use crate::cli::login::Connection;
 use crate::cli::named;
 use crate::cli::output::note;
 use crate::cli::printed::no_way_back;
 use crate::cli::printed::shell_word;
-use crate::cli::publish::{Connection, Place, adjust};
-use crate::cli::submit::{Options, Rows, Spec, Submission, duration};
+use crate::cli::publish::{Place, adjust};
+use crate::cli::shared::{SharedOptions, duration};
+use crate::cli::submit::{Options, Rows, Spec, Submission};
 use crate::cli::target::Table;
 use crate::loader::{Adjustment, Reversal, Target};
 use clap::Args as ClapArgs;
@@ -22,7 +24,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 #[derive(Debug, ClapArgs)]
-#[command(mut_args = Connection::always)]
 pub(in crate::cli) struct Args {
     #[command(flatten)]
     pub(super) which: Which,
@@ -47,11 +48,9 @@ pub(in crate::cli) struct Args {
     /// Fail the rollback if the operator has not swapped the tables this long after it was created.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     deadline: Option<Duration>,
-    /// Stop following after this long, with exit code 2. The rollback continues.
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    #[arg(timeout_option(), value_parser = duration)]
     timeout: Option<Duration>,
-    /// On a terminal, show every step and the whole status instead of a summary.
-    #[arg(short, long)]
+    #[arg(verbose_option())]
     verbose: bool,
     #[command(flatten)]
     connection: Connection,

@@ -10,9 +10,11 @@ use super::clusters;
 use super::diff::{Name, OTHER, Source};
 use super::exit::{self, COULD_NOT_TELL, REFUSED, usage_error};
 use super::failure::Stop;
+use super::login::Connection;
 use super::output::{Format, note, tell};
-use super::publish::{Connection, Place};
-use super::submit::{self, Kube, duration};
+use super::publish::Place;
+use super::shared::{SharedOptions, duration};
+use super::submit::Kube;
 use super::target::{qualified, reference};
 use crate::api::ClusterRef;
 use crate::author::Session;
@@ -36,7 +38,7 @@ pub(super) struct Args {
     #[arg(value_name = "DATABASE[.TABLE]", value_parser = Name::parse)]
     subject: Name,
     /// Show what would be created, copied and refused, and change nothing.
-    #[arg(long, conflicts_with_all = ["finish", "cancel"])]
+    #[arg(dry_run_option(), conflicts_with_all = ["finish", "cancel"])]
     dry_run: bool,
     /// Catch up, have the writers stopped, copy the rest, and publish every table.
     #[arg(long, conflicts_with = "cancel")]
@@ -60,22 +62,19 @@ pub(super) struct Args {
     #[arg(long, value_name = "COMMAND", requires = "finish", help_heading = FINISH)]
     stop_writers: Option<String>,
     /// Do not ask, because the writers have stopped already.
-    #[arg(short, long, requires = "finish", help_heading = FINISH)]
+    #[arg(yes_option(), requires = "finish", help_heading = FINISH)]
     yes: bool,
     /// Wait this long for the source's last rows, for a refresh, and for a replica that does not get on.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m", help_heading = FINISH)]
     wait: Duration,
     /// Stop following the publications after this long, with exit code 2. They continue.
-    #[arg(long, value_name = "DURATION", value_parser = duration, help_heading = FINISH)]
+    #[arg(timeout_option(), value_parser = duration, help_heading = FINISH)]
     timeout: Option<Duration>,
-    /// The PublicationCluster. Defaults to the only one that the namespace may use.
-    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    #[arg(cluster_option())]
     cluster: Option<ClusterRef>,
-    /// Namespace of the ClusterPublications. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     from: Source,
@@ -90,11 +89,7 @@ pub(super) struct Args {
 
 /// Words the options that `diff` has too for this command.
 pub(super) fn option(arg: clap::Arg) -> clap::Arg {
-    if arg.get_help_heading() == Some(OTHER) {
-        arg.help_heading("The source")
-    } else {
-        Connection::always(arg)
-    }
+    if arg.get_help_heading() == Some(OTHER) { arg.help_heading("The source") } else { arg }
 }
 
 impl Args {

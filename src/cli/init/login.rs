@@ -1,6 +1,7 @@
 //! Where `init` connects, and as whom.
 
 use super::Args;
+use crate::cli::login::{CHECK_THE_LOGIN, PASSWORD_VARIABLE};
 use crate::clickhouse::{
     ClientCertificate, Connection, ConnectionError, ConnectionSpec, Endpoint, Timeouts, TlsError, TlsMaterial,
 };
@@ -112,10 +113,15 @@ impl Login {
             _ => None,
         };
         Ok(Self {
-            user: super::clickhouse_name(&args.user).map_err(|why| format!("--clickhouse-user: {why}"))?,
-            password: password("--password-file", args.password_file.as_deref(), "CLICKHOUSE_PASSWORD")?,
+            user: super::clickhouse_name(args.connection.user())
+                .map_err(|why| format!("--clickhouse-user: {why}"))?,
+            password: password(
+                "--password-file",
+                args.connection.password_file.as_deref(),
+                PASSWORD_VARIABLE,
+            )?,
             tls: TlsMaterial {
-                ca_pem: args.ca_file.as_deref().map(|file| read("--ca-file", file)).transpose()?,
+                ca_pem: args.connection.ca_file.as_deref().map(|file| read("--ca-file", file)).transpose()?,
                 client,
             },
         })
@@ -144,9 +150,9 @@ impl Login {
     pub(super) fn unanswered(&self, at: &Address, failure: ReadFailure) -> String {
         let user = &self.user;
         let why = match failure {
-            ReadFailure::Credentials => format!(
-                "ClickHouse refused the user {user} or its password; check --clickhouse-user, and CLICKHOUSE_PASSWORD or --password-file"
-            ),
+            ReadFailure::Credentials => {
+                format!("ClickHouse refused the user {user} or its password; {CHECK_THE_LOGIN}")
+            }
             ReadFailure::AccessDenied => {
                 format!(
                     "the user {user} may not read the system tables; pass an administrator with --clickhouse-user"

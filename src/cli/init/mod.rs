@@ -11,7 +11,9 @@ mod setup;
 use super::access::Access;
 use super::exit::{USAGE, block_on, could_not_tell};
 use super::failure::Failure;
+use super::login::Connection;
 use super::output::put;
+use super::shared::SharedOptions;
 use clap::{Args as ClapArgs, ValueHint};
 use login::{Address, Login, password};
 use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
@@ -19,33 +21,20 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-const LOGIN: &str = "Reading ClickHouse";
+const LOGIN: &str = "Reaching the servers";
 const OUTPUT: &str = "What is printed or created";
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub(super) struct Args {
-    /// HTTP interface of any server of the cluster, as https://HOST:PORT.
-    #[arg(long = "url", value_name = "URL", help_heading = LOGIN)]
-    endpoint: String,
-    /// ClickHouse administrator. The password comes from CLICKHOUSE_PASSWORD or --password-file.
-    #[arg(long = "clickhouse-user", env = "CLICKHOUSE_USER", hide_env_values = true, default_value = "default", help_heading = LOGIN)]
-    user: String,
-    /// File with the password of --clickhouse-user.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = LOGIN)]
-    password_file: Option<PathBuf>,
-    /// PEM certificates of the CA that signed the servers' certificates. No other CA is trusted then.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = LOGIN)]
-    ca_file: Option<PathBuf>,
+    #[command(flatten)]
+    connection: Connection,
     /// PEM client certificate.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "client_key", help_heading = LOGIN)]
     client_cert: Option<PathBuf>,
     /// PEM key of the client certificate.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "client_cert", help_heading = LOGIN)]
     client_key: Option<PathBuf>,
-    /// Cluster in system.clusters. Needed only if there are several to choose from.
-    #[arg(long = "clickhouse-cluster", value_name = "NAME", value_parser = clickhouse_name, help_heading = LOGIN)]
-    cluster_name: Option<String>,
     /// Domain to append to host names that have none, such as clickhouse.svc.
     #[arg(long, value_parser = object_name, help_heading = LOGIN)]
     domain: Option<String>,
@@ -56,7 +45,7 @@ pub(super) struct Args {
     #[arg(long, group = "with_sql", help_heading = OUTPUT)]
     apply: bool,
     /// With --apply, do not ask.
-    #[arg(long, requires = "apply", help_heading = OUTPUT)]
+    #[arg(yes_option(), requires = "apply", help_heading = OUTPUT)]
     yes: bool,
     /// Print only the SQL. The new user's password comes from PUBLISHER_PASSWORD or --publisher-password-file.
     #[arg(long, group = "with_sql", help_heading = OUTPUT)]
@@ -80,7 +69,7 @@ pub(super) struct Args {
     #[arg(long, default_value = "clickhouse", value_parser = object_name, help_heading = OUTPUT)]
     name: String,
     /// Namespace of the PublicationCluster. By default the manifest names none, and --apply uses that of the context.
-    #[arg(short, long, help_heading = OUTPUT)]
+    #[arg(namespace_option(), help_heading = OUTPUT)]
     namespace: Option<String>,
     /// Database that authors may publish to. Repeatable. Defaults to all that exist.
     #[arg(long = "database", value_name = "NAME", value_parser = clickhouse_name, help_heading = OUTPUT)]
@@ -134,6 +123,10 @@ impl Args {
         all
     }
 
+    fn cluster_name(&self) -> Option<&str> {
+        self.connection.clickhouse_cluster.as_deref().filter(|it| !it.is_empty())
+    }
+
     /// The table and namespace of `sqlRequests`.
     fn requests(&self) -> Option<(&str, String)> {
         let namespace = self.authors.first().cloned().or(super::access::stated(self.namespace.as_ref()));
@@ -184,24 +177,30 @@ fn given(args: &Args) -> Result<Given, String> {
     if let Some(namespace) = super::access::stated(args.namespace.as_ref()) {
         namespace_name(&namespace).map_err(|why| format!("--namespace: {why}"))?;
     }
+    args.cluster_name()
+        .map(clickhouse_name)
+        .transpose()
+        .map_err(|why| format!("--clickhouse-cluster: {why}"))?;
     if args.sql_requests.is_some() && args.requests().is_none() {
         return Err(
             "--sql-requests: name the namespace of the publications with --allow-namespace".to_owned()
         );
     }
-    let endpoint = Address::parse("--url", &args.endpoint)?;
+    let endpoint = Address::parse("--url", args.connection.url_for("the cluster is read")?)?;
     let replicas: Vec<Address> =
         args.replicas.iter().map(|url| Address::parse("--member", url)).collect::<Result<_, _>>()?;
     if replicas.iter().any(|replica| replica.tls != endpoint.tls) {
         return Err("--member: use the same scheme as --url".to_owned());
     }
-    if !endpoint.tls && (args.ca_file.is_some() || args.client_cert.is_some()) {
-        return Err("--url: use https:// with --ca-file or --client-cert".to_owned());
+    if !endpoint.tls && (args.connection.ca_file.is_some() || args.client_cert.is_some()) {
+        return Err("--url: use https:// with --ca-file, CLICKHOUSE_CA_FILE or --client-cert".to_owned());
     }
     if args.rebuilds && (args.rebuilder == args.publisher || args.rebuilder_secret == args.secret) {
         return Err("--rebuilder, --rebuilder-secret: rebuilds run the authors' expressions, so name another user and Secret than the operator's".to_owned());
     }
-    if args.apply && [&args.user, &args.publisher, &args.rebuilder].iter().any(|user| user.contains(':')) {
+    if args.apply
+        && [args.connection.user(), &args.publisher, &args.rebuilder].iter().any(|user| user.contains(':'))
+    {
         return Err("--apply: the name of a ClickHouse user must not contain a colon".to_owned());
     }
     let login = Login::of(args)?;

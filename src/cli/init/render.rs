@@ -64,9 +64,9 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
     lines.extend(["membership: Follow", "recovery: Automatic"].map(str::to_owned));
     let reference = |suffix: &str| format!("{{name: {}}}", quoted(&format!("{}{suffix}", args.secret)));
     lines.extend(["auth:".to_owned(), format!("  secretRef: {}", reference(""))]);
-    if args.ca_file.is_some() || args.client_cert.is_some() {
+    if args.connection.ca_file.is_some() || args.client_cert.is_some() {
         lines.push("tls:".to_owned());
-        lines.extend(args.ca_file.iter().map(|_| format!("  caRef: {}", reference("-ca"))));
+        lines.extend(args.connection.ca_file.iter().map(|_| format!("  caRef: {}", reference("-ca"))));
         lines.extend(
             args.client_cert.iter().map(|_| format!("  clientCertificateRef: {}", reference("-tls"))),
         );
@@ -132,7 +132,7 @@ fn commands(setup: &Setup<'_>) -> Vec<String> {
     let (args, secret, create) = (setup.args, &setup.args.secret, kubectl_create(setup));
     let path = |file: &std::path::Path| word(&file.to_string_lossy());
     let mut commands: Vec<String> = args.accounts().iter().map(|it| create_secret(setup, it)).collect();
-    if let Some(file) = &args.ca_file {
+    if let Some(file) = &args.connection.ca_file {
         commands.push(format!("{create} configmap {secret}-ca --from-file=ca.crt={}", path(file)));
     }
     if let (Some(chain), Some(key)) = (&args.client_cert, &args.client_key) {

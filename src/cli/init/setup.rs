@@ -58,7 +58,7 @@ pub(super) async fn survey(given: &Given) -> Result<Survey, String> {
 pub(super) async fn gather<'a>(args: &'a Args, given: &Given, survey: &Survey) -> Result<Setup<'a>, String> {
     let connection = given.login.connect(&given.endpoint, "", "")?;
     let surveyor = Surveyor { connection: &connection, endpoint: &given.endpoint.endpoint };
-    let cluster = choose(&survey.clusters, args.cluster_name.as_deref())?;
+    let cluster = choose(&survey.clusters, args.cluster_name())?;
     if cluster.rows.len() > REPLICAS_MAX {
         return Err(format!(
             "the cluster has {}; at most {REPLICAS_MAX} servers are supported",
@@ -218,7 +218,10 @@ impl Setup<'_> {
             self.notes.push((Level::Block, note.to_owned()));
         }
         if !survey.may_grant {
-            let note = format!("The user {} cannot run the SQL, because it may not grant.", self.args.user);
+            let note = format!(
+                "The user {} cannot run the SQL, because it may not grant.",
+                self.args.connection.user()
+            );
             self.notes.push((Level::Warn, format!("{note} {}", installer.grant_option())));
         }
         for name in ["shard", "replica"].into_iter().filter(|name| !survey.marks.macros.contains_key(*name)) {

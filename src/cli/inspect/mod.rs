@@ -14,34 +14,26 @@ use super::clusters;
 use super::exit::{block_on, could_not_tell, usage_error};
 use super::failure::Failure;
 use super::output::{Format, tell};
+use super::shared::SharedOptions;
 use super::target::TableArgs;
-use clap::{Arg, Args as ClapArgs};
+use clap::Args as ClapArgs;
 use report::Report;
 use std::process::ExitCode;
 
 /// Which PublicationCluster.
 #[derive(Debug, Clone, ClapArgs)]
 pub(crate) struct At {
-    /// The PublicationCluster. A NAMESPACE here counts instead of --namespace.
-    #[arg(long, value_name = "[NAMESPACE/]NAME")]
+    /// The PublicationCluster, which is a Kubernetes object. Needed only if several fit. A NAMESPACE here counts instead of --namespace.
+    #[arg(cluster_option(), default_value = "", hide_default_value = true)]
     pub(super) cluster: String,
     /// Namespace of the PublicationCluster, or one that may use it. With --cluster NAME, it is the cluster's own, and defaults to that of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     pub(super) namespace: Option<String>,
     #[command(flatten)]
     pub(super) access: Access,
 }
 
 impl At {
-    /// Makes `--cluster` optional in a command that calls [`Self::completed`].
-    pub(super) fn optional(arg: Arg) -> Arg {
-        if arg.get_id() != "cluster" {
-            return arg;
-        }
-        let help = "The PublicationCluster. Needed only if several fit. A NAMESPACE here counts instead of --namespace";
-        arg.required(false).default_value("").hide_default_value(true).help(help)
-    }
-
     /// Finds the cluster if the command line names none. `table` is the database and the table that the command is about.
     pub(super) async fn completed(&self, table: Option<(&str, &str)>) -> Result<Self, Failure> {
         let mut at = self.clone();
@@ -66,14 +58,12 @@ impl At {
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
-#[command(mut_args = At::optional)]
 pub(crate) struct Args {
     #[command(flatten)]
     at: At,
     #[command(flatten)]
     table: TableArgs,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
 }
 

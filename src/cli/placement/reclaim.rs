@@ -8,7 +8,7 @@ use crate::cli::confirm;
 use crate::cli::exit::{block_on, could_not_tell};
 use crate::cli::failure::Failure;
 use crate::cli::output::{Format, for_people, note, tell};
-use crate::cli::submit::duration;
+use crate::cli::shared::{SharedOptions, duration};
 use crate::presentation::text::screen;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
@@ -22,17 +22,14 @@ use std::time::{Duration, Instant};
 pub(in crate::cli) struct Args {
     /// DATABASE.TABLE, or the name of its TablePlacement.
     name: String,
-    /// Namespace of the TablePlacement. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
-    /// Skip the confirmation.
-    #[arg(long)]
+    #[arg(yes_option())]
     yes: bool,
-    /// Stop waiting after this long, such as 10m, with exit code 2. A reclaim that was requested continues.
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    #[arg(timeout_option(), value_parser = duration)]
     timeout: Option<Duration>,
     /// Output format. json and yaml never prompt, and need --yes.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     access: Access,

@@ -2,7 +2,6 @@
 
 mod build;
 mod checks;
-mod connection;
 mod file;
 mod platform;
 mod progress;
@@ -13,15 +12,16 @@ mod terms;
 
 pub(super) use crate::api::size::bytes;
 pub(super) use checks::{CHECKS, Checks};
-pub(super) use connection::{Connection, Login};
 pub(super) use platform::Place;
 pub(super) use progress::{Line, draw, redraw};
 pub(super) use table::adjust;
 
 use super::exit::{self, BLOCKED, REFUSED, usage_error};
 use super::failure::Stop;
+use super::login::Connection;
 use super::output::note;
-use super::submit::{self, Options, Spec, Submission};
+use super::shared::SharedOptions;
+use super::submit::{Options, Spec, Submission};
 use super::target::{TableArgs, reference};
 use super::{clusters, offenders};
 use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef};
@@ -40,8 +40,7 @@ pub(super) struct Args {
     line: schedule::CommandLine,
     #[command(flatten)]
     named: TableArgs,
-    /// The PublicationCluster. Defaults to that of the table's earlier publications, or to the only one that the namespace may use.
-    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    #[arg(cluster_option())]
     cluster: Option<ClusterRef>,
     #[arg(skip)]
     to: Destination,
@@ -147,7 +146,8 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let request: Vec<&str> =
         query.iter().chain(values).map(String::as_str).chain(args.table.request()).collect();
     let submission: Submission<'_> = Submission::new(&args.options, spec, &request).await?;
-    let session = || Ok::<_, Stop>(args.connection.session()?.with_parameters(&parameters, text));
+    let session =
+        || Ok::<_, Stop>(args.connection.session_for("the load runs")?.with_parameters(&parameters, text));
     let (object, shards) = match (submission.earlier().await?, &query) {
         // The same query may have new rows. Only an invocation id says that this is the same run.
         (Some(object), Some(_)) if object.spec.invocation_id.is_none() && is_published(&object) => {

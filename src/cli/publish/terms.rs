@@ -4,9 +4,11 @@ use super::{CHECKS, Checks};
 use crate::api::{DistributeBy, PublicationRisk, Retain};
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
-use crate::cli::submit::{Rows, Spec, duration};
+use crate::cli::risks;
+use crate::cli::shared::duration;
+use crate::cli::submit::{Rows, Spec};
 use crate::loader::{Candidate, Held, Loaded, Target};
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::TypedValueParser;
 use clap::{ArgGroup, Args};
 use publication_protocol::admission::partitions::shown;
 use publication_protocol::types::text::amount;
@@ -58,7 +60,7 @@ pub(super) struct Terms {
     #[arg(long, value_name = "WHEN", value_parser = ["None", "Required", "OnWarning"], help_heading = CHECKS)]
     approval: Option<String>,
     /// A risk that would otherwise block the publication.
-    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = PossibleValuesParser::new(PublicationRisk::VARIANTS).try_map(|risk| risk.parse::<PublicationRisk>()), help_heading = CHECKS)]
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = risks::parser(PublicationRisk::VARIANTS).try_map(|risk| risk.parse::<PublicationRisk>()), help_heading = CHECKS)]
     accept: Vec<PublicationRisk>,
     /// Keep the replaced table for a rollback this long, such as 7d; 0 drops it. By default it stays for a day, or until the next publication.
     #[arg(long, value_name = "DURATION", value_parser = duration, help_heading = CHECKS)]

@@ -44,7 +44,7 @@ pub(super) async fn create(
         // A signal does not interrupt the CREATE, which could otherwise reach the servers after the DROP.
         candidate.create_as(&definition, args.undo).await?;
         let new = kube.unless_interrupted(subject.read(session, &name)).await?;
-        if args.keeps_values() && target.is_already(session, &new, &args.drop_column).await? {
+        if args.keeps_values() && target.is_already(session, &new, &args.definition.drop_column).await? {
             if args.undo {
                 not_undone(subject, &new)?.iter().for_each(|line| note(&format!("{line}.")));
             }
@@ -114,13 +114,13 @@ async fn design(
     let sql = if args.undo {
         target.redesigned_like(session, replaced_table(subject)?).await?
     } else {
-        target.redesigned(session, &redesign(definition), &args.drop_column).await?
+        target.redesigned(session, &redesign(definition), &args.definition.drop_column).await?
     };
     Ok((target, sql))
 }
 
 fn check_dropped(subject: &Subject<'_>, target: &Target) -> Result<(), Stop> {
-    subject.args.drop_column.iter().find(|name| !target.has_column(name)).map_or(Ok(()), |name| {
+    subject.args.definition.drop_column.iter().find(|name| !target.has_column(name)).map_or(Ok(()), |name| {
         Err(Stop::Refused(format!("--drop-column: {} has no column {}", target.shown(), identifier(name))))
     })
 }
@@ -204,14 +204,15 @@ fn compare(subject: &Subject<'_>, old: &Target, new: &Target) -> Result<Vec<Stri
     check_dropped(subject, old)?;
     let lost = old.columns_lost_in(new);
     // An EPHEMERAL column may pass its values on, which the operator judges.
-    if let Some(column) =
-        lost.iter().find(|lost| !new.has_column(lost) && !args.drop_column.iter().any(|it| it == *lost))
+    if let Some(column) = lost
+        .iter()
+        .find(|lost| !new.has_column(lost) && !args.definition.drop_column.iter().any(|it| it == *lost))
     {
         return Err(Stop::Refused(format!(
             "the new definition does not store the column {column:?}. If its values may be lost, name it with --drop-column. To rename it, also add --set NEW_NAME={column}"
         )));
     }
-    if let Some(column) = args.drop_column.iter().find(|it| !lost.contains(&it.as_str())) {
+    if let Some(column) = args.definition.drop_column.iter().find(|it| !lost.contains(&it.as_str())) {
         return Err(Stop::Refused(format!(
             "--drop-column: the new definition still has the column {column:?}"
         )));

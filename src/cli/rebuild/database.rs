@@ -5,7 +5,7 @@ use super::follow::follow;
 use super::start::start;
 use super::subject::{Subject, command};
 use crate::api::TableRebuild;
-use crate::cli::exit::{NOT_FINISHED, REFUSED};
+use crate::cli::exit::{COULD_NOT_TELL, NOT_FINISHED, REFUSED};
 use crate::cli::failure::Stop;
 use crate::cli::output::{Format, note, screen, tell};
 use crate::cli::publish::Place;
@@ -63,7 +63,7 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
         note(&format!("\n{}:", subject.table.name()));
         match convert(&subject).await {
             Ok(0) => {}
-            Ok(NOT_FINISHED) => return Ok(NOT_FINISHED),
+            Ok(code @ (NOT_FINISHED | COULD_NOT_TELL)) => return Ok(code),
             Ok(_) => remaining.push(command("replicate", &subject.table, kube.namespace())),
             Err(Stop::Refused(why)) => {
                 note(&why);
@@ -84,7 +84,8 @@ async fn list(args: &mut Args, kube: &Kube, database: &str) -> Result<Vec<Separa
         Some(cluster) => qualified(cluster, namespace),
         None => clusters::for_author(client, namespace, database, None).await?,
     };
-    let cluster = args.cluster.insert(reference(&cluster));
+    args.cluster = Some(reference(&cluster));
+    let cluster = &reference(&cluster);
     // No table has an empty name, so this finds only the servers.
     let servers = Place { client, namespace, cluster, database }.read(&args.connection, &session, "").await?;
     let listing = servers.listing(&session).await?;

@@ -8,7 +8,6 @@ use crate::api::{
     TableRebuildStatus, Word,
 };
 use crate::cli::display::changes::seconds;
-use crate::cli::exit::exit_code;
 use crate::cli::failure::Stop;
 use crate::cli::output::{Format, note, tell};
 use crate::cli::publish::{Line, draw};
@@ -53,7 +52,7 @@ pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> R
     } else {
         note(&text);
     }
-    tell_object(subject, &object).map(|()| exit_code(status.outcome))
+    tell_object(subject, &object).map(|()| subject.kube.exit_code(status.outcome))
 }
 
 /// The table has the definition already, so there is no object. That is a success only with `--if-changed`, and for `replicate`.

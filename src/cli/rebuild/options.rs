@@ -1,6 +1,6 @@
-//! Says what the options ask for, and refuses those that do not go together. The parser refuses the pairs of `api/combinations.rs`.
+//! Says what the options ask for, and refuses those that do not go together.
 
-use super::Args;
+use super::args::{Args, Definition};
 use crate::api::{RebuildRisk, TableRebuild};
 use crate::cli::failure::Stop;
 use crate::cli::output::Format;
@@ -44,23 +44,6 @@ impl Args {
         Err(Stop::Refused(format!("{what} for one table at a time: write it as DATABASE.TABLE")))
     }
 
-    /// Names the options that were given, of those that some command lacks. A refusal names the first.
-    pub(super) fn given(&self) -> impl Iterator<Item = &'static str> {
-        let options = [
-            ("undo", self.undo),
-            ("if_changed", self.if_changed),
-            ("set", !self.set.is_empty()),
-            ("keep_partitions", !self.keep_partitions.is_empty()),
-            ("where", self.filter.is_some()),
-            ("order_by", self.order_by.is_some()),
-            ("partition_by", self.partition_by.is_some()),
-            ("engine", self.engine.is_some()),
-            ("definition", self.definition.is_some()),
-            ("drop_column", !self.drop_column.is_empty()),
-        ];
-        options.into_iter().filter_map(|(option, is_given)| is_given.then_some(option))
-    }
-
     /// Whether an option is only for a rebuild that exists already.
     pub(super) fn needs_a_rebuild(&self) -> bool {
         self.suspend || self.resume || self.switch || self.cancel || self.needs_no_object()
@@ -72,8 +55,13 @@ impl Args {
     }
 
     pub(super) fn has_change(&self) -> bool {
-        let is_change = |option| !matches!(option, "if_changed" | "keep_partitions");
-        self.backfill || self.rebalance || self.replicate || self.given().any(is_change)
+        let Definition { order_by, partition_by, engine, file, drop_column } = &self.definition;
+        let has_definition = order_by.is_some()
+            || partition_by.is_some()
+            || engine.is_some()
+            || file.is_some()
+            || !drop_column.is_empty();
+        has_definition || self.undo || self.replicate || !self.keeps_values()
     }
 
     /// Whether the rebuild changes nothing but the definition.

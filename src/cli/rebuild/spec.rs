@@ -14,7 +14,7 @@ pub(super) fn new(subject: &Subject<'_>) -> TableRebuildSpec {
         database: table.database.clone(),
         target: table.target.clone(),
         approval: args.approval,
-        drop_columns: args.drop_column.clone(),
+        drop_columns: args.definition.drop_column.clone(),
         columns: args.set.iter().cloned().collect(),
         filter: args.filter.clone(),
         backfill: args.backfill.then(|| Backfill { keep_partitions: Vec::new() }),

@@ -29,10 +29,10 @@ const CONFIRMED_ANNOTATION: &str = "clickhouse.dpone.dev/confirmed";
 pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<Option<TableRebuild>, Stop> {
     let Subject { args, table, .. } = subject;
     let definition = RebuildDefinition {
-        order_by: args.order_by.clone(),
-        partition_by: args.partition_by.clone(),
-        engine: args.engine.clone(),
-        sql: args.definition.as_deref().map(migration::read).transpose()?,
+        order_by: args.definition.order_by.clone(),
+        partition_by: args.definition.partition_by.clone(),
+        engine: args.definition.engine.clone(),
+        sql: args.definition.file.as_deref().map(migration::read).transpose()?,
     };
     if let Some(running) = subject.latest.as_ref().filter(|it| !has_ended(it)) {
         return join(subject, running, &definition, checks).await.map(Some);
@@ -84,7 +84,7 @@ async fn join(
     let (spec, name) = (&running.spec, running.name_any());
     let is_of_this_command = running.annotations().get(DEFINITION_ANNOTATION) == Some(&digest(definition));
     let is_equal = (is_of_this_command || spec.definition.as_ref() == Some(definition))
-        && spec.drop_columns == subject.args.drop_column
+        && spec.drop_columns == subject.args.definition.drop_column
         && spec.filter == subject.args.filter
         && spec.columns.is_empty()
         && flow(spec) == Flow::PLAIN;

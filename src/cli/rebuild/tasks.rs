@@ -1,13 +1,10 @@
-//! `backfill`, `rebalance` and `replicate` are `rebuild` with one change implied, and without the options that do not go with it.
+//! `backfill`, `rebalance` and `replicate` are `rebuild` with one change implied.
 
 use super::subject::Subject;
 use super::{Args, EXIT_CODES, act, has_ended};
 use crate::api::TableRebuildSpec;
-use crate::api::combinations::excluded_by;
-use crate::cli::exit::{self, usage_error};
+use crate::cli::exit;
 use crate::cli::failure::Stop;
-use clap::Arg;
-use clap::builder::Resettable;
 use kube::ResourceExt;
 use std::process::ExitCode;
 
@@ -28,11 +25,6 @@ pub(in crate::cli) fn command_of(spec: &TableRebuildSpec) -> &'static str {
     }
 }
 
-/// Gives the options that the parser refuses beside this one.
-pub(super) fn conflicts_of(option: &str) -> impl Iterator<Item = &'static str> {
-    excluded_by(option).filter(|other| ![Task::Backfill.name(), Task::Rebalance.name()].contains(other))
-}
-
 impl Task {
     fn name(self) -> &'static str {
         match self {
@@ -47,34 +39,11 @@ impl Task {
         EXIT_CODES.replace("rebuild.md", &format!("{guide}.md"))
     }
 
-    /// These options of `rebuild` are hidden and refused, because clap cannot remove an option from a command.
-    fn lacks(self, option: &str) -> bool {
-        let own = self.name();
-        excluded_by(own).any(|it| it == option)
-            || excluded_by(option).any(|it| it == own)
-            || (option == "keep_partitions" && self != Self::Backfill)
-    }
-
-    /// Adapts an option of `rebuild`. None requires a new definition here, because the command itself is the change.
-    pub(in crate::cli) fn option(self, arg: Arg) -> Arg {
-        let is_foreign = self.lacks(arg.get_id().as_str());
-        if self == Self::Replicate && arg.get_id() == "target" {
-            let help =
-                "The table, or a database for all its plain tables. Listing those needs a ClickHouse login";
-            return arg.value_name("DATABASE[.TABLE]").help(help);
-        }
-        arg.hide(is_foreign).requires(Resettable::Reset)
-    }
-
     pub(in crate::cli) fn main(self, args: Args) -> ExitCode {
-        let foreign = args.given().find(|option| self.lacks(option));
-        match foreign.map(|option| option.replace('_', "-")) {
-            Some(option) => usage_error(&format!("{} has no option --{option}", self.name())),
-            None if self == Self::Replicate && args.database.is_none() && !args.target.contains('.') => {
-                exit::run(super::database::replicate(args))
-            }
-            None => exit::run(self.run(args)),
+        if self == Self::Replicate && args.database.is_none() && !args.target.contains('.') {
+            return exit::run(super::database::replicate(args));
         }
+        exit::run(self.run(args))
     }
 
     /// Starts a rebuild of this kind, unless the command line means the one that the table has.

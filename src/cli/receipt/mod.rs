@@ -10,6 +10,7 @@ use super::access::Access;
 use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
 use super::output::{Format, tell};
+use super::shared::SharedOptions;
 use crate::presentation::audit::AuditView;
 use clap::{Args as ClapArgs, ValueHint};
 use publication_protocol::receipt::{Document, SetReceipt, verify};
@@ -23,14 +24,13 @@ use std::process::ExitCode;
 pub(crate) struct Args {
     /// DATABASE.TABLE for its last publication, the name of a ClusterPublication or PublicationSet, or an operation id (64 hex digits). Write set/NAME if both kinds have this name.
     name: String,
-    /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
     /// Namespace of the PublicationCluster, which holds the receipts. Needed only if the object was deleted and several clusters fit.
     #[arg(long)]
     platform_namespace: Option<String>,
     /// Output format. `json` prints the document that verify-receipt reads.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     access: Access,
@@ -46,8 +46,7 @@ pub(crate) struct VerifyArgs {
     /// kubeconfig. Read-only.
     #[arg(long)]
     live: bool,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     access: Access,

@@ -8,11 +8,12 @@ mod subject;
 
 use super::access::Access;
 use super::adjudicate::{Consent, consent, create};
+use super::confirm;
 use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
 use super::inspect::{self, Found};
 use super::output::{Format, for_people, note, put, tell};
-use super::{confirm, submit};
+use super::shared::{SharedOptions, duration};
 use crate::api::{ClusterRef, Decision, LocalClusterRef, PublicationVerdict, PublicationVerdictSpec};
 use crate::presentation::text::screen;
 use clap::builder::NonEmptyStringValueParser;
@@ -42,8 +43,7 @@ pub(super) struct Args {
     /// Make every replica serve the old table. The publication fails, and the new table is kept.
     #[arg(long, group = "direction")]
     revert: bool,
-    /// The PublicationCluster of the table. Needed only if several fit.
-    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    #[arg(cluster_option())]
     cluster: Option<ClusterRef>,
     /// Database of the table. Needed only if either name has a dot.
     #[arg(long, value_name = "NAME")]
@@ -52,22 +52,21 @@ pub(super) struct Args {
     #[arg(long, group = "subject", requires = "database", hide = true)]
     target: Option<String>,
     /// Namespace of the ClusterPublication, or of --cluster. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
     /// Why you repair it this way. Stored in the PublicationVerdict.
     #[arg(long, default_value = "ordered with the repair command", value_parser = NonEmptyStringValueParser::new())]
     reason: String,
     /// Skip the confirmation, unless there is a warning about the new table.
-    #[arg(long)]
+    #[arg(yes_option())]
     yes: bool,
     /// Skip the confirmation if the evidence still has this digest.
     #[arg(long)]
     evidence_digest: Option<String>,
-    /// Stop following after this long, with exit code 2. The repair continues.
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = submit::duration)]
+    #[arg(timeout_option(), value_parser = duration, default_value = "5m")]
     timeout: Duration,
     /// Output format. json and yaml never prompt: without --evidence-digest they only show the repair.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     #[command(flatten)]
     access: Access,

@@ -11,6 +11,7 @@ use super::failure::Failure;
 use super::named::{self, Named};
 use super::output::Format;
 use super::placement;
+use super::shared::SharedOptions;
 use super::target::{self, has_ended};
 use crate::api::{Outcome, TableRebuild};
 use clap::Args as ClapArgs;
@@ -24,11 +25,9 @@ pub(crate) struct Args {
     /// DATABASE.TABLE or TABLE, for its newest publication and its rebuild. Or the name of a ClusterPublication, PublicationSet,
     /// TablePlacement or TableRebuild. Write set/NAME, tpl/NAME or rebuild/NAME if several have it.
     name: String,
-    /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
-    #[arg(short, long)]
+    #[arg(namespace_option())]
     namespace: Option<String>,
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
     /// Watch until the outcome is Succeeded or Failed, or a TablePlacement is in place. Blocked is not final, so the watch continues.
     #[arg(short, long)]

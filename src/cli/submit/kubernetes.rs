@@ -1,17 +1,20 @@
 //! The API server and the namespace of a command that creates objects, and the signals that interrupt that command.
 
+use crate::api::Outcome;
 use crate::cli::access::{Access, stated};
+use crate::cli::exit::{COULD_NOT_TELL, exit_code};
 use crate::cli::failure::{Failure, Stop};
+use crate::cli::interrupt::{self, INTERRUPTED};
 use crate::kubernetes::writes::strict_post;
 use futures::FutureExt;
-use futures::future::{BoxFuture, Shared, select_all};
+use futures::future::{BoxFuture, Shared};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource};
 use publication_protocol::sql::secrets::{self, Secret};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::SignalKind;
 
 /// With this parameter the API server validates an object, and stores nothing.
 pub(in crate::cli) const DRY_RUN: &str = "&dryRun=All";
@@ -52,12 +55,7 @@ impl Kube {
 
     /// From now on, SIGINT, SIGTERM and `other` no longer end the process. They end only the calls that wait for them.
     pub(in crate::cli) fn catch_signals(&mut self, other: Option<SignalKind>) -> Result<(), Failure> {
-        let mut waits = Vec::new();
-        for kind in [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(other) {
-            let mut signals = signal(kind)?;
-            waits.push(async move { signals.recv().await }.boxed());
-        }
-        self.interrupt = select_all(waits).map(drop).boxed().shared();
+        self.interrupt = interrupt::catch(other)?.shared();
         Ok(())
     }
 
@@ -91,9 +89,15 @@ impl Kube {
     ) -> Result<T, Stop> {
         tokio::select! {
             biased;
-            () = self.interrupt.clone() => Err(Stop::Unknown("interrupted by a signal".to_owned())),
+            () = self.interrupt.clone() => Err(Stop::Unknown(INTERRUPTED.to_owned())),
             done = work => done,
         }
+    }
+
+    /// Gives the exit code of a command that has followed an object up to this outcome, or up to a signal.
+    pub(in crate::cli) fn exit_code(&self, outcome: Option<Outcome>) -> u8 {
+        let is_interrupted = outcome.is_none() && self.interrupt.peek().is_some();
+        if is_interrupted { COULD_NOT_TELL } else { exit_code(outcome) }
     }
 
     /// Returns when a signal has come, or the timeout has passed.

@@ -1,5 +1,5 @@
 //! These files create a ClusterPublication once, and follow it to an exit code that suits a scheduler. `publish` and `rollback`
-//! share them, and other commands use their option parsers and their connection to Kubernetes.
+//! share them, and other commands use their connection to Kubernetes.
 
 mod before_load;
 mod kubernetes;
@@ -7,13 +7,12 @@ mod options;
 mod spec;
 
 pub(super) use kubernetes::{DRY_RUN, Kube, check_no_secret};
-pub(super) use options::{Options, cluster, duration};
+pub(super) use options::Options;
 pub(super) use spec::{Rows, Spec};
 
 use super::colour;
 use super::display::brief::{Brief, how_to_undo};
 use super::display::watch::{Followed, Viewer, Watch, follow};
-use super::exit::exit_code;
 use super::failure::{Failure, Stop};
 use super::output::{Format, note};
 use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
@@ -154,7 +153,7 @@ impl<'a, K: Followed> Submission<'a, K> {
                 "The publication has not finished, and continues without this command: {watch}"
             )),
         }
-        Ok(exit_code(outcome))
+        Ok(self.exit_code(outcome))
     }
 
     async fn create_once(&self, spec: &Spec, annotations: &[Annotation]) -> Result<K, Stop> {

@@ -3,6 +3,7 @@
 use crate::author::{self, Exception, Session};
 use crate::cli::failure::Failure;
 use crate::cli::init::login::{Address, Login};
+use crate::cli::login::CHECK_THE_LOGIN;
 use serde_json::{Map, Value};
 
 /// One server, and a login for it.
@@ -28,6 +29,7 @@ impl Server {
             url: address.to_string(),
             user: login.user.clone(),
             password: login.password.clone(),
+            if_refused: CHECK_THE_LOGIN.to_owned(),
             tls: login.tls.clone(),
         };
         Ok(Self {

@@ -48,7 +48,7 @@ pub(super) fn lacks_a_cluster(survey: &Survey) -> bool {
 
 /// Whether the cluster that is meant has no other server.
 fn is_alone(args: &Args, survey: &Survey) -> bool {
-    match choose(&survey.clusters, args.cluster_name.as_deref()) {
+    match choose(&survey.clusters, args.cluster_name()) {
         Ok(cluster) => cluster.rows.len() == 1,
         Err(_) => survey.clusters.iter().all(|cluster| cluster.rows.len() == 1),
     }
@@ -78,14 +78,14 @@ fn for_a_single_server(args: &Args, survey: &Survey, port: &str) -> Result<Vec<S
     if !macros.is_empty() {
         sections.push(format!("<macros>{}</macros>", macros.concat()));
     }
-    let name = match choose(&survey.clusters, args.cluster_name.as_deref()) {
+    let name = match choose(&survey.clusters, args.cluster_name()) {
         // Only the cluster of ClickHouse's stock configuration is written again.
         Ok(stock) if stock.name == "default" && stock.rows.iter().all(|row| is_loopback(&row.host)) => {
             "default"
         }
         Ok(_) => return Ok(sections),
         Err(why) => {
-            let name = args.cluster_name.as_deref().unwrap_or("default");
+            let name = args.cluster_name().unwrap_or("default");
             let is_element = name.starts_with(|c: char| c.is_ascii_alphabetic())
                 && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
             if !is_element || survey.clusters.iter().any(|cluster| cluster.name == name) {
@@ -155,7 +155,7 @@ pub(super) fn advice(args: &Args, survey: &Survey) -> String {
     if !survey.may_grant {
         advice += &format!(
             " The command also needs the right to grant, which {} lacks. {}",
-            args.user,
+            args.connection.user(),
             installer.grant_option()
         );
     }

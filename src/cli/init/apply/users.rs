@@ -34,7 +34,7 @@ pub(super) async fn check_administrator(
         let more = if others.is_empty() { "" } else { " and further rights" };
         return Err(Stop::Refused(format!(
             "the user {} may not grant {first}{more}, which this command needs. {}",
-            setup.args.user,
+            setup.args.connection.user(),
             installer.grant_option()
         )));
     }

@@ -5,9 +5,9 @@ use crate::api::GROUP;
 use crate::cli::access::stated;
 use crate::cli::exit::{BLOCKED, REFUSED, USAGE};
 use crate::cli::failure::{Failure, Stop};
+use crate::cli::login::PASSWORD_VARIABLE;
 use crate::cli::output::{Format, note, put, tell};
 use crate::cli::publish::Args;
-use crate::cli::publish::connection::PASSWORD_VARIABLE;
 use crate::cli::submit::{check_no_secret, labelled};
 use publication_protocol::types::canonical::Canonical;
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ pub(in crate::cli::publish) async fn print(args: &Args, query: &str) -> Result<u
         return Err(Stop::Refused("--schedule needs a query in --query or --query-file".into()));
     }
     // This refuses a missing login, and a URL with a password in it.
-    args.connection.session()?;
+    args.connection.session_for("the load runs")?;
     check_no_secret(&json!(query), "Use a named collection, or move that part of the query into a view")?;
     check_no_secret(&args.terms.spec()?.to_json(), "Move that part into a view")?;
     let command = PodCommand::new(args, query)?;

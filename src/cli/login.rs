@@ -1,42 +1,40 @@
-//! How a command reaches ClickHouse as the author. The password is never an argument, which other users could see.
+//! How a command reaches ClickHouse under the login of the person who runs it. The password is never an argument, which other users could see.
 
+use super::failure::Stop;
 use crate::author::{self, Session};
-use crate::cli::failure::Stop;
 use crate::clickhouse::TlsMaterial;
-use clap::{Arg, Args, ValueHint};
+use clap::{Args, ValueHint};
 use std::path::{Path, PathBuf};
 
-const HEADING: &str = "ClickHouse (only with a query or a file)";
+const HEADING: &str = "Your ClickHouse login";
+pub(super) const DEFAULT_USER: &str = "default";
 pub(super) const PASSWORD_VARIABLE: &str = "CLICKHOUSE_PASSWORD";
+pub(super) const CHECK_THE_LOGIN: &str =
+    "check CLICKHOUSE_USER or --clickhouse-user, and CLICKHOUSE_PASSWORD or --password-file";
 
 #[derive(Debug, Args)]
 #[group(skip)]
-pub(in crate::cli) struct Connection {
+pub(super) struct Connection {
     /// HTTP interface of one server of the cluster, as http(s)://HOST:PORT.
     #[arg(long, env = "CLICKHOUSE_URL", hide_env_values = true, help_heading = HEADING)]
     url: Option<String>,
-    /// Your own ClickHouse user.
+    /// Your own ClickHouse user. Defaults to the user default.
     #[arg(long, env = "CLICKHOUSE_USER", hide_env_values = true, value_name = "NAME", help_heading = HEADING)]
     clickhouse_user: Option<String>,
     /// File with that user's password. Without it, $CLICKHOUSE_PASSWORD is used.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = HEADING)]
-    password_file: Option<PathBuf>,
+    pub password_file: Option<PathBuf>,
     /// PEM file with the CA that signed the server's certificate. Defaults to the public CAs.
     #[arg(long, env = "CLICKHOUSE_CA_FILE", hide_env_values = true, value_name = "FILE", help_heading = HEADING)]
-    ca_file: Option<PathBuf>,
-    /// Name of the cluster in system.clusters. Needed only if you may not read the PublicationCluster.
+    pub ca_file: Option<PathBuf>,
+    /// Name of the cluster in system.clusters. Needed only if the server is in several, and no PublicationCluster that you may read says which.
     #[arg(long, env = "CLICKHOUSE_CLUSTER", hide_env_values = true, value_name = "NAME", help_heading = HEADING)]
     pub clickhouse_cluster: Option<String>,
 }
 
 impl Connection {
-    /// Gives these options their heading in a command that has no query.
-    pub(in crate::cli) fn always(arg: Arg) -> Arg {
-        if arg.get_help_heading() == Some(HEADING) { arg.help_heading("Your ClickHouse login") } else { arg }
-    }
-
     /// Gives the options of the login with their values, for a command that uses it too.
-    pub(in crate::cli) fn options(&self) -> [(&'static str, Option<String>); 4] {
+    pub(super) fn options(&self) -> [(&'static str, Option<String>); 4] {
         let shown = |path: &Option<PathBuf>| path.as_ref().map(|it| it.display().to_string());
         [
             ("--url", self.url.clone()),
@@ -47,35 +45,27 @@ impl Connection {
     }
 
     /// Whether any part of a login is given.
-    pub(in crate::cli) fn has_login(&self) -> bool {
+    pub(super) fn has_login(&self) -> bool {
         [&self.url, &self.clickhouse_user].into_iter().flatten().any(|it| !it.is_empty())
     }
 
-    pub(super) fn session(&self) -> Result<Session, Stop> {
-        self.session_for("the load runs")
+    /// Gives the URL. `work` says what needs the login, in case it is missing.
+    pub(super) fn url_for(&self, work: &str) -> Result<&str, String> {
+        let url = self.url.as_deref().filter(|it| !it.is_empty());
+        url.ok_or_else(|| format!("{work} under your own ClickHouse login: set CLICKHOUSE_URL or --url"))
     }
 
-    /// `work` says what needs the login, in case it is missing.
-    pub(in crate::cli) fn session_for(&self, work: &str) -> Result<Session, Stop> {
-        self.session_of(work, None)
+    pub(super) fn user(&self) -> &str {
+        self.clickhouse_user.as_deref().filter(|it| !it.is_empty()).unwrap_or(DEFAULT_USER)
     }
 
-    /// A command that only reads may do so as ClickHouse's own default user.
-    pub(in crate::cli) fn session_or_default(&self, work: &str) -> Result<Session, Stop> {
-        self.session_of(work, Some("default"))
-    }
-
-    fn session_of(&self, work: &str, user_by_default: Option<&str>) -> Result<Session, Stop> {
-        let missing = |how: &str| Stop::Refused(format!("{work} under your own ClickHouse login: {how}"));
-        let [url, user] =
-            [&self.url, &self.clickhouse_user].map(|it| it.as_deref().filter(|it| !it.is_empty()));
+    pub(super) fn session_for(&self, work: &str) -> Result<Session, Stop> {
         let login = Login {
-            url: url.ok_or_else(|| missing("set CLICKHOUSE_URL or --url"))?,
-            user: user
-                .or(user_by_default)
-                .ok_or_else(|| missing("set CLICKHOUSE_USER or --clickhouse-user"))?,
+            url: self.url_for(work).map_err(Stop::Refused)?,
+            user: self.user(),
             password_file: self.password_file.as_deref(),
             ca_file: self.ca_file.as_deref(),
+            if_refused: CHECK_THE_LOGIN,
             password_variable: PASSWORD_VARIABLE,
             prefix: "--",
         };
@@ -84,18 +74,19 @@ impl Connection {
 }
 
 /// A login as the options of a command give it.
-pub(in crate::cli) struct Login<'a> {
+pub(super) struct Login<'a> {
     pub url: &'a str,
     pub user: &'a str,
     pub password_file: Option<&'a Path>,
     pub ca_file: Option<&'a Path>,
+    pub if_refused: &'a str,
     pub password_variable: &'a str,
     /// The names of these options begin with it.
     pub prefix: &'a str,
 }
 
 impl Login<'_> {
-    pub(in crate::cli) fn session(&self) -> Result<Session, Stop> {
+    pub(super) fn session(&self) -> Result<Session, Stop> {
         let read = |option: &str, file: &Path| read(&format!("{}{option}", self.prefix), file);
         let password = match self.password_file {
             Some(file) => read("password-file", file)?.trim_end_matches(['\r', '\n']).to_owned(),
@@ -106,6 +97,7 @@ impl Login<'_> {
             url: self.url.to_owned(),
             user: self.user.to_owned(),
             password,
+            if_refused: self.if_refused.to_owned(),
             tls: TlsMaterial { ca_pem: ca, client: None },
         })?)
     }
