@@ -24,6 +24,8 @@ const HEADERS_MAX: usize = 20_000;
 const HEAD_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// The end of a body may be an error, so this much is passed on only when the body has ended.
 const HELD_BYTES: usize = 1024 * 1024;
+/// `UNKNOWN_USER`, `WRONG_PASSWORD`, `REQUIRED_PASSWORD` and `AUTHENTICATION_FAILED`.
+const LOGIN_REFUSED: [u32; 4] = [192, 193, 194, 516];
 
 pub(crate) type Body = UnsyncBoxBody<Bytes, std::io::Error>;
 
@@ -156,11 +158,23 @@ impl Client {
         }
         if has_failed || ends_with_an_error(&held) {
             let (text, code) = (String::from_utf8_lossy(&held), code.and_then(|code| code.parse().ok()));
-            return Exception::read(&text, code).map(Err).ok_or_else(|| self.foreign(head.status, &text));
+            let exception = Exception::read(&text, code).ok_or_else(|| self.foreign(head.status, &text))?;
+            return Ok(Err(self.reworded(exception)));
         }
         broken.map_or(Ok(()), Err)?;
         take(&held).map_err(unkept)?;
         Ok(Ok(promised_rows(&head.headers).unwrap_or_default()))
+    }
+
+    /// The server's text for a refused login has many lines, about ClickHouse Cloud and its configuration files. That of another
+    /// server, which the statement has asked, is about another login.
+    fn reworded(&self, Exception { code, message }: Exception) -> Exception {
+        if !LOGIN_REFUSED.contains(&code) || message.contains("Received from") {
+            return Exception { code, message };
+        }
+        let Self { label, user, if_refused, .. } = self;
+        let message = format!("ClickHouse at {label} refused the user {user} or its password; {if_refused}");
+        Exception { code, message }
     }
 
     fn foreign(&self, status: StatusCode, body: &str) -> Error {

@@ -19,8 +19,6 @@ const ANSWER_BYTES_MAX: usize = 1024 * 1024 * 1024;
 /// A load that loses its connection sooner was not cut for being idle.
 const IDLE_MIN: Duration = Duration::from_secs(2);
 const HEARTBEAT_MIN: Duration = Duration::from_secs(1);
-/// `UNKNOWN_USER`, `WRONG_PASSWORD`, `REQUIRED_PASSWORD` and `AUTHENTICATION_FAILED`.
-const LOGIN_REFUSED: [u32; 4] = [192, 193, 194, 516];
 
 #[derive(Clone)]
 pub(crate) struct Session {
@@ -257,14 +255,6 @@ impl Session {
                         "a proxy at {} drops the settings in the URL, as chproxy does, and no load is safe without them. Use the URL of a server",
                         self.label()
                     )));
-                }
-                // The server's own text has many lines, about ClickHouse Cloud and its configuration files.
-                Err(Exception { code, .. }) if LOGIN_REFUSED.contains(&code) => {
-                    let Client { label, user, if_refused, .. } = &self.client;
-                    let message = format!(
-                        "ClickHouse at {label} refused the user {user} or its password; {if_refused}"
-                    );
-                    return Ok(Err(Exception { code, message }));
                 }
                 Err(exception) if pins.is_empty() => return Ok(Err(exception)),
                 _ => {}

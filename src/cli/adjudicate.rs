@@ -1,10 +1,11 @@
 //! `publication-operator adjudicate`: shows the evidence, asks, and creates the PublicationVerdict that names it. The
 //! operator reads everything afresh before the verdict takes effect (J-1).
 
-use super::exit::{block_on, could_not_tell, usage_error};
+use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
 use super::inspect::report::{self, Report};
 use super::inspect::{At, Cluster, Found, find, screen};
+use super::named::table_of;
 use super::output::{Format, for_people, note, put, tell};
 use super::shared::SharedOptions;
 use super::target::TableArgs;
@@ -150,9 +151,10 @@ pub fn consent(form: Format, yes: bool, seen: Option<&str>, now: &str) -> Consen
 
 /// Runs the command.
 pub(super) fn main(args: &Args) -> ExitCode {
-    let names = match args.table.is_given().then(|| args.table.names()).transpose() {
+    let table = || table_of(args.table.written(), &args.at.access, args.at.namespace.as_ref());
+    let names = match args.table.is_given().then(table).transpose() {
         Ok(names) => names,
-        Err(why) => return usage_error(&why),
+        Err(code) => return code,
     };
     match block_on(adjudicate(args, names.as_ref())) {
         Ok(None) => ExitCode::SUCCESS,

@@ -60,6 +60,7 @@ mod submit;
 mod tables;
 mod target;
 mod text;
+mod wording;
 pub mod words;
 mod workload;
 

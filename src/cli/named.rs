@@ -1,12 +1,16 @@
 //! Finds the objects that a command line names, by their own name or by that of their table.
 
+use super::access::Access;
+use super::exit::{block_on, could_not_tell, usage_error};
 use super::failure::Failure;
-use super::target::{self, Table};
+use super::target::{self, Table, Written};
 use crate::api::{ClusterPublication, PublicationSet, TableRebuild};
 use crate::planner::screen::is_partial;
 use clap::ArgMatches;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
+use std::collections::BTreeSet;
+use std::process::ExitCode;
 
 /// What may stand before the name of a set: our own word, and those of kubectl.
 const SET_PREFIXES: [&str; 4] = ["set/", "pubs/", "publicationset/", "publicationset.clickhouse.dpone.dev/"];
@@ -134,6 +138,33 @@ pub(super) async fn of_table(
         Some(format!("{last} for {} on {}", table.name(), table.cluster))
     });
     Err(format!("the name means several tables. Pass {}", Vec::from_iter(each).join(", or ")).into())
+}
+
+/// Gives the database and the table, or else prints why not and gives the exit code. A name without its database must be that of
+/// exactly one table which the namespace has published or rebuilt.
+pub(super) fn table_of(
+    written: Result<Written<'_>, String>,
+    access: &Access,
+    namespace: Option<&String>,
+) -> Result<(String, String), ExitCode> {
+    let name = match written.map_err(|why| usage_error(&why))? {
+        Written::Whole { database, table } => return Ok((database, table)),
+        Written::WithoutDatabase(name) => name,
+    };
+    let known = block_on(async {
+        let (client, namespace) = access.connect(namespace).await?;
+        let publications = unless_unavailable(all(&client, Some(&namespace)).await)?;
+        Ok(Table::all(&publications, &rebuilds(&client, Some(&namespace)).await?))
+    });
+    let known = known.map_err(|error| could_not_tell(&error))?;
+    let mut databases =
+        BTreeSet::from_iter(known.into_iter().filter(|it| it.target == name).map(|it| it.database));
+    let why = match (databases.pop_first(), databases.pop_first()) {
+        (Some(database), None) => return Ok((database, name.to_owned())),
+        (Some(one), Some(other)) => format!("{name} can mean {one}.{name} or {other}.{name}"),
+        (None, _) => format!("the namespace has published no table {name}"),
+    };
+    Err(usage_error(&format!("{why}. Write it as DATABASE.TABLE")))
 }
 
 /// Gives the newest of these publications, or the set that it is part of.

@@ -1,12 +1,13 @@
 //! `prune`: has the operator list leftover candidates, asks for confirmation, and has it drop exactly those.
 
 use super::access::Access;
-use super::exit::{block_on, could_not_tell, usage_error};
+use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
+use super::named::table_of;
 use super::output::{Format, tell};
 use super::shared::{SharedOptions, duration};
 use super::tables::age;
-use super::target::{reference, split};
+use super::target::{Written, reference};
 use super::{clusters, confirm, interrupt};
 use crate::api::{
     ClusterRef, PinnedTable, PruneState, PrunedTable, PublicationPrune, PublicationPruneSpec,
@@ -66,9 +67,12 @@ struct Report<'a> {
 }
 
 pub(super) fn main(args: &Args) -> ExitCode {
-    let (database, target) = match args.target.as_ref().map(|name| split(name, args.database.as_deref())) {
+    let table = |name: &String| {
+        table_of(Written::of(name, args.database.as_deref()), &args.access, args.namespace.as_ref())
+    };
+    let (database, target) = match args.target.as_ref().map(table) {
         Some(Ok((database, target))) => (database, Some(target)),
-        Some(Err(why)) => return usage_error(&why),
+        Some(Err(code)) => return code,
         None => (args.database.clone().unwrap_or_default(), None),
     };
     block_on(prune(args, &database, target.as_deref())).unwrap_or_else(|error| could_not_tell(&error))

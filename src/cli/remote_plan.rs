@@ -29,55 +29,89 @@ pub(super) async fn is_denied(client: &Client, namespace: &str, manifest: &Value
     }
 }
 
-/// The operator's answer, or one line on why there is none.
+/// Why there is no answer.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unanswered {
+    #[error("it does not answer. Check that it runs, and that it watches the namespace {0}")]
+    NoOperator(String),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl From<&str> for Unanswered {
+    fn from(why: &str) -> Self {
+        Self::Other(why.to_owned())
+    }
+}
+
+/// Asks for the plan of nothing, which a running operator begins at once.
+pub(super) async fn ping(client: &Client, namespace: &str) -> Result<(), Unanswered> {
+    let spec = PublicationPlanSpec { manifest: "{}".to_owned(), mode: None };
+    with_plan(client, namespace, spec, async |_, _| Ok(())).await
+}
+
 pub(super) async fn ask(
     client: &Client,
     namespace: &str,
     manifest: &Value,
     mode: PlanMode,
-) -> Result<Answer, String> {
-    let api = Api::namespaced(client.clone(), namespace);
+) -> Result<Answer, Unanswered> {
     // The rest may be large, as in a manifest that was exported.
     let [version, kind, metadata, spec] =
         ["apiVersion", "kind", "metadata", "spec"].map(|key| &manifest[key]);
     let metadata = json!({"name": metadata["name"], "generateName": metadata["generateName"]});
     let manifest =
         json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec}).to_string();
-    let name = format!("plan-{:016x}", rand::random::<u64>());
-    let plan = PublicationPlan::new(&name, PublicationPlanSpec { manifest, mode: Some(mode) });
-    let created = timeout(PATIENCE, api.create(&PostParams::default(), &plan)).await;
-    created.map_err(|_| "the API server did not respond")?.map_err(|error| match &error {
-        kube::Error::Api(status) if status.code == 404 => {
-            "the PublicationPlan CRD is not installed".to_owned()
-        }
-        _ => said(&error),
-    })?;
-    let answered = async {
-        let begun = timeout(PATIENCE, until(&api, &name, |status| status.start_time.is_some())).await;
-        begun.map_err(|_| "it is busy or stopped, or may not watch PublicationPlans")??;
+    let ended = async |api: &Api<PublicationPlan>, name: &str| {
         let ended =
-            timeout(time_limit(mode) + PATIENCE, until(&api, &name, |status| status.verdict.is_some())).await;
+            timeout(time_limit(mode) + PATIENCE, until(api, name, |status| status.verdict.is_some())).await;
         ended.map_err(|_| "it did not finish in time")?
     };
-    let status = answered.await;
-    // What is left, the operator deletes.
-    let _ = timeout(PATIENCE, api.delete(&name, &DeleteParams::default())).await;
-    let PublicationPlanStatus { verdict, report, text, .. } = status?;
+    let PublicationPlanStatus { verdict, report, text, .. } =
+        with_plan(client, namespace, PublicationPlanSpec { manifest, mode: Some(mode) }, ended).await?;
     let text = text.unwrap_or_default();
     match (serde_json::from_value(json!(verdict)), report.and_then(|it| serde_json::from_str(&it).ok())) {
         (Ok(verdict), Some(report)) => Ok(Answer { verdict, report, text }),
-        _ => Err(text),
+        _ => Err(Unanswered::Other(text)),
     }
+}
+
+/// Creates the object, runs `once_begun` when the operator has seen it, and deletes it.
+async fn with_plan<T>(
+    client: &Client,
+    namespace: &str,
+    spec: PublicationPlanSpec,
+    once_begun: impl AsyncFnOnce(&Api<PublicationPlan>, &str) -> Result<T, Unanswered>,
+) -> Result<T, Unanswered> {
+    let (api, name) =
+        (Api::namespaced(client.clone(), namespace), format!("plan-{:016x}", rand::random::<u64>()));
+    let created =
+        timeout(PATIENCE, api.create(&PostParams::default(), &PublicationPlan::new(&name, spec))).await;
+    created.map_err(|_| "the API server did not respond")?.map_err(|error| match &error {
+        kube::Error::Api(status) if status.code == 404 => "the PublicationPlan CRD is not installed".into(),
+        _ => Unanswered::Other(said(&error)),
+    })?;
+    let answered = async {
+        let begun = timeout(PATIENCE, until(&api, &name, |status| status.start_time.is_some())).await;
+        begun.map_err(|_| Unanswered::NoOperator(namespace.to_owned()))??;
+        once_begun(&api, &name).await
+    };
+    let answer = answered.await;
+    // What is left, the operator deletes.
+    let _ = timeout(PATIENCE, api.delete(&name, &DeleteParams::default())).await;
+    answer
 }
 
 async fn until(
     api: &Api<PublicationPlan>,
     name: &str,
     holds: impl Fn(&PublicationPlanStatus) -> bool,
-) -> Result<PublicationPlanStatus, String> {
+) -> Result<PublicationPlanStatus, Unanswered> {
     let mut wait = Wait::every_ms(20).slowing_to(Duration::from_secs(1));
     loop {
-        if let Some(status) = api.get(name).await.map_err(|error| said(&error))?.status.filter(&holds) {
+        if let Some(status) =
+            api.get(name).await.map_err(|error| Unanswered::Other(said(&error)))?.status.filter(&holds)
+        {
             return Ok(status);
         }
         wait.pause().await;

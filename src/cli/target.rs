@@ -56,7 +56,7 @@ impl Table {
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(super) struct TableArgs {
-    /// The table. On shards, it is the local table.
+    /// The table, which on shards is the local one. Its name alone is enough once the namespace has published it.
     #[arg(value_name = "DATABASE.TABLE", group = "named_table")]
     table: Option<String>,
     /// Database of the table. Needed only if either name has a dot.
@@ -72,12 +72,27 @@ impl TableArgs {
         self.table.is_some() || self.target.is_some()
     }
 
-    /// Gives the database and the table.
-    pub(super) fn names(&self) -> Result<(String, String), String> {
+    pub(super) fn written(&self) -> Result<Written<'_>, String> {
         match (&self.table, self.database.clone().zip(self.target.clone())) {
-            (Some(name), _) => split(name, self.database.as_deref()),
-            (None, names) => names.ok_or_else(|| "name the table as DATABASE.TABLE".to_owned()),
+            (Some(name), _) => Written::of(name, self.database.as_deref()),
+            (None, Some((database, table))) => Ok(Written::Whole { database, table }),
+            (None, None) => Err("name the table as DATABASE.TABLE".to_owned()),
         }
+    }
+}
+
+/// A table as a command line has it.
+pub(super) enum Written<'a> {
+    Whole { database: String, table: String },
+    WithoutDatabase(&'a str),
+}
+
+impl<'a> Written<'a> {
+    pub(super) fn of(name: &'a str, database: Option<&str>) -> Result<Self, String> {
+        if database.is_none() && !name.is_empty() && !name.contains('.') {
+            return Ok(Self::WithoutDatabase(name));
+        }
+        split(name, database).map(|(database, table)| Self::Whole { database, table })
     }
 }
 

@@ -110,7 +110,9 @@ fn is_own_entry(object: &ClusterPublication, entry: &AccessRule) -> bool {
 /// What is said of a reference to nothing.
 pub(crate) fn no_cluster(namespace: &str, name: &str) -> Finding {
     let message = format!("clusterRef: PublicationCluster {namespace}/{name} does not exist");
-    Rule::Api.blocks(ErrorCode::ReferenceNotFound, message)
+    Rule::Api.blocks(ErrorCode::ReferenceNotFound, message).remedied(
+        "Name a Kubernetes object with its namespace, and not a cluster of system.clusters. `kubectl get publicationclusters -A` lists them.",
+    )
 }
 
 /// A cluster that is going takes nothing new; what was dispatched there is carried through.

@@ -12,10 +12,14 @@ use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 /// Whoever asked has read the answer by then, or has gone.
 const KEPT: Duration = Duration::from_secs(30);
+/// A command takes an operator that does not begin its plan for a stopped one. So many plans are begun, and wait for their turn.
+pub(super) const BEGUN_MAX: u16 = 256;
+static TURNS: Semaphore = Semaphore::const_new(super::running::CONCURRENCY as usize);
 
 pub(super) async fn reconcile(plan: Arc<PublicationPlan>, shared: Arc<Shared>) -> kube::Result<Action> {
     match answer_or_delete(&plan, &shared).await {
@@ -51,8 +55,11 @@ async fn bounded(look: Look<'_>, plan: &PublicationPlan) -> Result<(Verdict, Str
     // Not YAML, whose aliases can blow a small text up.
     let manifest: Value =
         serde_json::from_str(&plan.spec.manifest).map_err(|_| "spec.manifest is not JSON")?;
-    let answer =
-        timeout(time_limit(look.mode), answer(look, "spec.manifest", &manifest, plan.namespace())).await;
+    let in_turn = async {
+        let _turn = TURNS.acquire().await;
+        answer(look, "spec.manifest", &manifest, plan.namespace()).await
+    };
+    let answer = timeout(time_limit(look.mode), in_turn).await;
     let Answer { verdict, report, text } =
         answer.map_err(|_| "the plan took too long. If the checks are slow, pass --skip-checks")?;
     let report = serde_json::to_string(&report).unwrap_or_default();

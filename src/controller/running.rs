@@ -56,6 +56,7 @@ pub(super) async fn run_controller<K: Watched, C, F>(
 pub(super) async fn answer_each<K: Watched, F>(
     shared: &Arc<Shared>,
     reconcile: fn(Arc<K>, Arc<Shared>) -> F,
+    concurrency: u16,
     stop: impl Future<Output = ()>,
 ) where
     F: Future<Output = kube::Result<Action>> + Send + 'static,
@@ -65,7 +66,7 @@ pub(super) async fn answer_each<K: Watched, F>(
     let stream =
         changes((&shared.client, &shared.scope), writer, undecodable, || {}, predicates::generation::<K>);
     let controller =
-        Controller::for_stream(stream, objects).with_config(Config::default().concurrency(CONCURRENCY));
+        Controller::for_stream(stream, objects).with_config(Config::default().concurrency(concurrency));
     tokio::select! {
         () = run_controller(controller, reconcile, Arc::clone(shared), shared) => {}
         () = stop => {}

@@ -94,8 +94,8 @@ pub(super) async fn work(parts: Parts, stop: Stop) {
         sets::run(of_publications, sets.1, (woken.sets, changed_clusters), stop.clone()),
         placement::run(Arc::clone(&shared), woken.placements, stop.clone()),
         // A plan writes nothing, and the upkeep finishes a prune that has taken its record.
-        answer_each(&shared, plan::reconcile, stop.clone()),
-        answer_each(&shared, prune::reconcile::reconcile, stop.clone()),
+        answer_each(&shared, plan::reconcile, plan::BEGUN_MAX, stop.clone()),
+        answer_each(&shared, prune::reconcile::reconcile, super::running::CONCURRENCY, stop.clone()),
         rebuild::run(Arc::clone(&shared), woken.rebuilds, woken.paused, stop.clone()),
         requests::run(Arc::clone(&shared), stop.clone()),
         approval::run(&shared, approvals.1, woken.approvals, stop.clone()),

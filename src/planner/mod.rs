@@ -39,7 +39,7 @@ pub(crate) struct Answer {
 }
 
 /// A finding of a report, which may come from an operator of another version.
-#[derive(Deserialize)]
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ReportedFinding {
     pub(crate) level: Level,
     pub(crate) code: Option<String>,

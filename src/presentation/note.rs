@@ -110,9 +110,17 @@ impl Note {
     }
 
     pub fn shown(&self, width: usize) -> String {
+        self.with_heading(&format!(" ({})", self.rule), width)
+    }
+
+    pub(crate) fn without_rule(&self, width: usize) -> String {
+        self.with_heading("", width)
+    }
+
+    fn with_heading(&self, rule: &str, width: usize) -> String {
         let code = self.code.map(|code| format!(" {code}")).unwrap_or_default();
         let check = self.check.map(|check| format!(" {}", label::shown(check))).unwrap_or_default();
-        let mut text = format!("  {}{code} ({}){check}\n", self.level.word(), self.rule);
+        let mut text = format!("  {}{code}{rule}{check}\n", self.level.word());
         text.push_str(&wrapped("      ", &self.message, width));
         if let Some(remedy) = &self.remedy {
             // What follows an empty line is configuration to copy, and keeps its layout.

@@ -155,6 +155,7 @@ fn a_healthy_cluster() {
     let report = judged(&healthy(), Verdict::Healthy, 0);
     assert!(report.checks.iter().all(|check| check.level == Level::Ok) && report.unchecked.is_empty());
     insta::assert_snapshot!("healthy", screen::table(&report));
+    insta::assert_snapshot!("healthy_summary", screen::summary(&report));
     insta::assert_snapshot!("healthy_json", render(&report, Format::Json, screen::table).unwrap());
     insta::assert_snapshot!("healthy_yaml", render(&report, Format::Yaml, screen::table).unwrap());
 }
@@ -288,6 +289,7 @@ fn everything_that_is_wrong_is_said_at_once() {
     let rows = seen.through.as_mut().unwrap();
     rows.replicas.iter_mut().for_each(|replica| replica.view[1].shard = 2);
     insta::assert_snapshot!("much_wrong", screen::table(&judged(&seen, Verdict::Blocked, 1)));
+    insta::assert_snapshot!("much_wrong_summary", screen::summary(&judged(&seen, Verdict::Blocked, 1)));
 }
 
 // proves: B-4, C-4, D-2, K13, K19

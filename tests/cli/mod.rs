@@ -10,4 +10,5 @@ mod receipt;
 mod screens;
 mod spellings;
 mod support;
+mod uniform;
 mod watch;

@@ -1,6 +1,5 @@
 //! Every command reads DATABASE.TABLE, and `--database` with `--target` too.
 
-use publication_operator::cli::called::Called;
 use std::process::{Command, Stdio};
 
 /// There is no kubeconfig, so a command line that was understood ends with 3.
@@ -51,9 +50,11 @@ fn a_table_is_enough_and_database_with_target_is_read() {
 #[test]
 fn a_name_that_does_not_say_its_database_is_refused() {
     for command in ["publish --query q", "inspect", "prune"] {
-        for name in ["", " orders", " .orders", " shop."] {
+        for name in ["", " .orders", " shop."] {
             ends(&format!("{command}{name}"), 64, "DATABASE.TABLE");
         }
+        // The namespace's objects may say which database is meant.
+        ends(&format!("{command} orders"), 3, "kubeconfig");
         ends(&format!("{command} a.b.c"), 64, "--database");
     }
 }
@@ -75,13 +76,17 @@ fn a_cron_job_names_its_table_with_database_and_target() {
 
 #[test]
 fn a_backfill_and_a_rebalance_have_only_their_own_options() {
-    let program = Called::Operator.command();
+    for line in [
+        "backfill d.t --set a=b",
+        "backfill d.t --undo",
+        "backfill d.t --if-changed",
+        "rebalance d.t --where a",
+        "rebalance d.t --keep-partitions 1",
+        "replicate d.t --order-by a",
+    ] {
+        ends(line, 64, "unexpected argument");
+    }
     for name in ["backfill", "rebalance"] {
-        for option in program.find_subcommand(name).unwrap().get_arguments().filter(|it| it.is_hide_set()) {
-            let value = if option.get_action().takes_values() { " a=b" } else { "" };
-            let long = option.get_long().unwrap();
-            ends(&format!("{name} d.t --{long}{value}"), 64, &format!("{name} has no option --{long}"));
-        }
         for option in ["--retain 1d", "--approval Required", "--order-by a"] {
             ends(&format!("{name} d.t {option} --unique a"), 3, "kubeconfig");
             ends(&format!("{name} d.t {option} --cancel"), 64, "cannot be used with");

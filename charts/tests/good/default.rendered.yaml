@@ -76,6 +76,10 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
+  # With these, doctor asks whether the operator runs.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans]
+    verbs: [create, delete, get]
 ---
 # Source: publication-operator/templates/personas.yaml
 # A verdict ends a fail-closed publication: give it to few, in the namespaces of PublicationClusters. So it is part of no

@@ -95,7 +95,8 @@ async fn init_creates_no_table_before_its_confirmation() {
     bed.env.proxies[0].overlay(Some(keeper));
     let url = bed.env.proxies[0].url();
     let place = ["--clickhouse-cluster", "main", "--database", SHOP, "--name", "second", "-n", PLATFORM];
-    let init = ["init", "--apply", "--url", &url, "--no-retrying-proxy", "--rebuilds", "--hold-writers"];
+    let init =
+        ["init", "--apply", "-v", "--url", &url, "--no-retrying-proxy", "--rebuilds", "--hold-writers"];
     let (code, said) = bed.run(&[&init[..], &place].concat()).await;
     assert_ne!(code, Some(0), "{said}");
     // From 26.11 the server lists a root workload without a name.

@@ -296,6 +296,10 @@ impl<'a> Judge<'a> {
         for (replica, fact) in facts {
             let (found, remedy) = match fact {
                 TableFact::Generation { .. } => continue,
+                TableFact::Absent if !is_on_some && self.names.repeats_database() => (
+                    "is missing, and spec.target begins with the database,".to_owned(),
+                    Some(remedies::WITHOUT_DATABASE),
+                ),
                 TableFact::Absent => ("is missing".to_owned(), if_missing),
                 TableFact::Other(other) => (why_no_generation(other), no_generation(target, other)),
             };

@@ -1,5 +1,7 @@
 //! Holds what every driver leaves to its next pass: when to look again, and what it has seen so far.
 
+use crate::types::canonical::Digest;
+
 /// When to look again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Requeue {
@@ -20,6 +22,8 @@ pub struct Memory {
     pub stale_since: Option<u64>,
     /// Since when the present trouble lasts (F-3).
     pub trouble_since: Option<u64>,
+    /// A digest of the findings about a wrong row count, and since when they have stayed the same (B-8).
+    pub miscounted: Option<(Digest, u64)>,
     /// Waits in a row, for backoff (F-3).
     pub attempt: u32,
 }

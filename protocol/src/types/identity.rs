@@ -81,6 +81,11 @@ pub struct Names {
 }
 
 impl Names {
+    /// Whether the target is written as DATABASE.TABLE, as on a command line. A table may really have such a name.
+    pub(crate) fn repeats_database(&self) -> bool {
+        self.target.strip_prefix(&self.database).is_some_and(|rest| rest.starts_with('.'))
+    }
+
     /// Checks the names of a manifest.
     pub fn new(cluster: &str, database: &str, target: &str, candidate: &str) -> Result<Self, NameError> {
         Self::checked([cluster, database, target, candidate], CANDIDATE_INFIX)

@@ -12,6 +12,8 @@ pub const TARGET_KIND: &str = "Create a new object (specs are immutable) whose t
 
 pub const TARGET_MISSING: &str = "Restore the target on that replica with the same UUID and Keeper path as on the others. First finish or revert any half-done swap (docs/operations/recovery.md). Do not drop the table on any replica: readers use it.";
 
+pub const WITHOUT_DATABASE: &str = "Write spec.target and spec.candidate without the database, which is in spec.database, and create the object again.";
+
 pub const TARGET_DIFFERS: &str = "If a replica missed a swap, run EXCHANGE TABLES on that replica alone, with the table that has the right Keeper path (docs/operations/replicas.md). If an ALTER ran on one replica, undo it. Do not drop the table on any replica: readers use it.";
 
 /// P-3: the UUIDs of target and candidate are crossed between shards.

@@ -1,15 +1,17 @@
-//! What a person at a terminal sees of `publish` and `rollback`: one line while it runs, and a summary at the end.
+//! What `publish` and `rollback` show: what the publication waits for, and a summary at the end. A terminal has one line of progress too.
 
 use super::changes::seconds;
 use super::live::{Size, fitted};
 use super::screen::{error_part, is_checking, stuck_part, warning_part};
 use super::view::View;
 use super::watch::{Followed, Shown, Viewer};
-use crate::api::{ChangeStatus, ClusterPublication, Outcome};
+use crate::api::{ChangeStatus, CheckStatus, ClusterPublication, Outcome};
+use crate::cli::colour::draws;
 use crate::cli::failure::Failure;
 use crate::cli::output::{CLEAR_LINE, for_people, put};
 use crate::cli::printed::shell_word;
 use crate::cli::target::split;
+use crate::cli::wording::with_options;
 use crate::planner::screen::is_partial;
 use crate::presentation::audit::{AuditView, change_rows};
 use crate::presentation::text::{columns, screen};
@@ -18,6 +20,11 @@ use std::time::{Duration, Instant};
 
 /// Most waits are over sooner, and are not worth lines that stay on the screen.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
+/// A running operator writes a status at once.
+const UNSEEN_AFTER: Duration = Duration::from_secs(10);
+const UNSEEN: &str = "The operator has not seen the publication yet. Check that it runs, and that it watches this namespace.\n";
+/// How often a log gets the line of progress.
+const LOG_EVERY: Duration = Duration::from_secs(30);
 
 pub(in crate::cli) struct Brief<K> {
     object: K,
@@ -25,13 +32,20 @@ pub(in crate::cli) struct Brief<K> {
     counted: Option<ChangeStatus>,
     evolved: bool,
     begun: Instant,
-    /// The code or cause of the present wait, and when to explain it, unless that is done.
-    wait: (Option<String>, Option<Instant>),
+    logged: Instant,
+    /// The code or cause of the present wait.
+    wait: Option<String>,
+    /// When to explain that wait, unless that is done.
+    explain_at: Option<Instant>,
+    /// The last explanation, which the summary does not repeat.
+    explained: String,
 }
 
 impl<K: Followed> Brief<K> {
     pub(in crate::cli) fn new(object: &K, counted: Option<ChangeStatus>, evolved: bool) -> Self {
-        Self { object: object.clone(), counted, evolved, begun: Instant::now(), wait: (None, None) }
+        let begun = Instant::now();
+        let (wait, explain_at, explained) = (None, Some(begun + UNSEEN_AFTER), String::new());
+        Self { object: object.clone(), counted, evolved, begun, logged: begun, wait, explain_at, explained }
     }
 }
 
@@ -45,13 +59,17 @@ impl<K: Followed> Viewer<K> for Brief<K> {
         let shown = self.object.shown();
         let view = shown.whole();
         let wait = view.error.as_ref().map(|error| error.code.clone()).or(view.cause.clone());
-        if wait != self.wait.0 {
-            self.wait = (wait, Some(Instant::now() + EXPLAIN_AFTER));
+        if wait != self.wait {
+            (self.wait, self.explain_at) = (wait, Some(Instant::now() + EXPLAIN_AFTER));
         }
         let is_checking = is_checking(view);
-        let due = self.wait.1.take_if(|at| !is_checking && *at <= Instant::now());
-        let explained = due.map(|_| screen(&(error_part(view) + &stuck_part(view)))).unwrap_or_default();
-        let doing = match (&self.wait.0, &view.replicas_committed) {
+        let mut explained = String::new();
+        if self.explain_at.take_if(|at| !is_checking && *at <= Instant::now()).is_some() {
+            self.explained = if view.is_unseen() && !silent { UNSEEN.to_owned() } else { trouble(view) };
+            explained =
+                if self.explained.is_empty() { explained } else { for_people(&screen(&self.explained)) };
+        }
+        let doing = match (&self.wait, &view.replicas_committed) {
             _ if silent => "the API server is not responding".to_owned(),
             _ if is_checking => "running the checks".to_owned(),
             (Some(wait), _) => format!("waiting ({wait})"),
@@ -59,19 +77,27 @@ impl<K: Followed> Viewer<K> for Brief<K> {
             (None, None) => "waiting for the operator".to_owned(),
         };
         let line = screen(&format!("  {}  {doing}", seconds(self.begun.elapsed())));
+        if !draws() {
+            if self.logged.elapsed() >= LOG_EVERY {
+                (explained, self.logged) = (explained + &line, Instant::now());
+            }
+            return Ok(put(&explained)?);
+        }
         // A line that wraps could not be drawn over.
         let line = fitted(&line, &[], "", Size { rows: usize::MAX, ..Size::now() }).concat();
-        Ok(put(&format!("{CLEAR_LINE}{}{line}", for_people(&explained)))?)
+        Ok(put(&format!("{CLEAR_LINE}{explained}{line}"))?)
     }
 
     fn end(&mut self) -> Result<(), Failure> {
         let shown = self.object.shown();
         let text = match shown.whole().outcome {
             Some(Outcome::Succeeded) => summary(&self.object, self.counted.as_ref(), self.evolved),
-            Some(_) if self.object.publications().iter().all(has_sent_nothing) => refusal(&self.object),
+            _ if self.object.publications().iter().all(has_sent_nothing) => {
+                refusal(&self.object, &self.explained)
+            }
             _ => shown.screen(),
         };
-        put(&format!("{CLEAR_LINE}{}", for_people(&screen(&text))))?;
+        put(&format!("{}{}", if draws() { CLEAR_LINE } else { "" }, for_people(&screen(&text))))?;
         Ok(())
     }
 }
@@ -114,16 +140,32 @@ fn has_sent_nothing(table: &ClusterPublication) -> bool {
     table.status.as_ref().is_some_and(|status| !status.holds_record() && status.dispatch_time.is_none())
 }
 
-fn refusal<K: Followed>(object: &K) -> String {
+fn trouble(view: &View) -> String {
+    let mut view = view.clone();
+    // Before the text is wrapped, which could part the words of a phrase.
+    if let Some(error) = &mut view.error {
+        (error.message, error.remedy) =
+            (with_options(&error.message), error.remedy.as_deref().map(with_options));
+    }
+    error_part(&view) + &stuck_part(&view)
+}
+
+fn refusal<K: Followed>(object: &K, explained: &str) -> String {
+    let shown = object.shown();
+    let state = match shown.whole().outcome {
+        Some(_) => "was not published. The live table is unchanged",
+        None => "is not published yet",
+    };
     let mut out = String::new();
     for table in object.publications() {
-        out += &format!("{} was not published. The live table is unchanged.\n", View::of(&table).target);
+        out += &format!("{} {state}.\n", View::of(&table).target);
         if let Some(change) = AuditView::of(table.status.as_ref()).change {
             out += &columns("  ", &change_rows(&change));
         }
     }
     let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
-    let error = error_part(object.shown().whole());
+    let error = trouble(shown.whole());
+    let error = if error == explained { "" } else { &error };
     format!("{out}{error}Details:     publication-operator status {name} -n {namespace}\n")
 }
 
@@ -137,10 +179,7 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> 
         (None, None, exact) => exact.map(|exact| row("rows", exact.to_string())).into_iter().collect(),
     };
     rows.extend(view.replicas_committed.map(|count| row("replicas", count)));
-    for check in audit.checks.iter().chain(&audit.references) {
-        let message = check.message.as_deref().map(|message| format!(": {message}")).unwrap_or_default();
-        rows.push(row("check", format!("{} {}{message}", check.name, check.result)));
-    }
+    rows.extend(audit.checks.iter().chain(&audit.references).map(check_row));
     let partial = is_partial(&view.candidate, &view.target);
     let old = if partial { "old partitions" } else { "old table" };
     match kept_until(table) {
@@ -152,6 +191,11 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> 
     }
     let what = if partial { "Partitions of " } else { "" };
     format!("{what}{} {} live.\n{}", view.target, if partial { "are" } else { "is" }, columns("  ", &rows))
+}
+
+pub(in crate::cli) fn check_row(check: &CheckStatus) -> [String; 2] {
+    let message = check.message.as_deref().map(|message| format!(": {message}")).unwrap_or_default();
+    ["check".to_owned(), format!("{} {}{message}", check.name, check.result)]
 }
 
 fn kept_until(table: &ClusterPublication) -> Option<String> {

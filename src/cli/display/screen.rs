@@ -3,6 +3,7 @@
 use super::view::{ConditionView, View};
 use crate::api::{ConditionType, Outcome, ReplicaStatus, StatementStatus};
 use crate::cli::named;
+use crate::cli::wording::without_rule;
 use crate::presentation::text::{columns, wrapped};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::types::code::ErrorCode;
@@ -43,17 +44,11 @@ pub(super) fn is_checking(view: &View) -> bool {
 pub(super) fn error_part(view: &View) -> String {
     let Some(error) = &view.error else { return String::new() };
     if is_checking(view) {
-        return format!("Running the checks\n{}", wrapped("  ", &error.message, WIDTH));
+        return format!("Running the checks\n{}", wrapped("  ", without_rule(&error.message), WIDTH));
     }
-    // Only the condition has room for the statements, which must stay in one line each to be copied.
-    let ready = view
-        .conditions
-        .iter()
-        .find(|it| it.kind == ConditionType::Ready.as_str())
-        .filter(|_| view.has_late_writes());
-    let message = match ready {
+    let message = match late_writes(view) {
         Some(ready) => ready.message.split("; ").map(|part| format!("  {part}\n")).collect(),
-        None => wrapped("  ", &error.message, WIDTH),
+        None => wrapped("  ", without_rule(&error.message), WIDTH),
     };
     let mut out = format!("{}\n{message}", error.code);
     if let Some(remedy) = &error.remedy {
@@ -66,6 +61,14 @@ pub(super) fn error_part(view: &View) -> String {
         );
     }
     out
+}
+
+/// Only this condition has room for the statements, which must stay in one line each to be copied.
+fn late_writes(view: &View) -> Option<&ConditionView> {
+    view.conditions
+        .iter()
+        .find(|it| it.kind == ConditionType::Ready.as_str())
+        .filter(|_| view.has_late_writes())
 }
 
 /// What the operator warns of, such as a dictionary that it could not reload.
@@ -97,8 +100,6 @@ fn heading(view: &View) -> Vec<[String; 2]> {
         ("classification", classification),
         ("publication", view.publication_statement.as_ref().map(statement)),
         ("cleanup", view.cleanup_statement.as_ref().map(statement)),
-        ("operation", view.operation.clone()),
-        ("evidence", view.evidence_digest.clone()),
         ("started", time(view.started.as_ref())),
         ("dispatched", time(view.dispatched.as_ref())),
         ("completed", time(view.completed.as_ref())),
@@ -108,8 +109,7 @@ fn heading(view: &View) -> Vec<[String; 2]> {
 }
 
 fn no_phase(view: &View) -> String {
-    let unseen = view.started.is_none() && view.conditions.is_empty();
-    if unseen { "not seen by the operator yet" } else { "none: it does not hold the Keeper record" }
+    if view.is_unseen() { "not seen by the operator yet" } else { "none: it does not hold the Keeper record" }
         .to_owned()
 }
 
@@ -153,10 +153,16 @@ pub(super) fn stuck(view: &View) -> Option<(&str, &str)> {
 
 pub(super) fn condition_rows(view: &View) -> Vec<[String; 4]> {
     let heading = ["TYPE", "STATUS", "REASON", "MESSAGE"];
-    let above = stuck(view).map(|(_, message)| message);
-    let row = |c: &ConditionView| {
-        let message = if Some(c.message.as_str()) == above { "as above" } else { &c.message };
-        [c.kind.clone(), c.status.clone(), c.reason.clone(), message.to_owned()]
-    };
-    std::iter::once(heading.map(str::to_owned)).chain(view.conditions.iter().map(row)).collect()
+    // Several conditions repeat the error, or each other.
+    let mut said = Vec::from_iter(view.error.iter().map(|error| error.message.as_str()));
+    said.extend(stuck(view).map(|(_, message)| message));
+    said.extend(late_writes(view).map(|ready| ready.message.as_str()));
+    let mut rows = vec![heading.map(str::to_owned)];
+    for ConditionView { kind, status, reason, message } in &view.conditions {
+        let new =
+            Vec::from_iter(message.split("; ").filter(|part| !said.iter().any(|text| text.contains(part))));
+        rows.push([kind.clone(), status.clone(), reason.clone(), new.join("; ")]);
+        said.push(message);
+    }
+    rows
 }

@@ -152,6 +152,10 @@ impl View {
         self.error.as_ref().is_some_and(|error| error.code == ErrorCode::LateWrites.as_str())
     }
 
+    pub(in crate::cli) fn is_unseen(&self) -> bool {
+        self.started.is_none() && self.conditions.is_empty()
+    }
+
     /// Nothing about it will change any more.
     pub fn is_final(&self) -> bool {
         matches!(self.outcome, Some(Outcome::Succeeded | Outcome::Failed))

@@ -4,6 +4,7 @@ use super::judge::{Seen, named, plain, unreadable};
 use super::{databases, definitions, evidence, requests, selftest, settings, tables, workload};
 use crate::api::PublicationCluster;
 use crate::cli::inspect::At;
+use crate::cli::remote_plan::{Unanswered, ping};
 use crate::clickhouse::catalog::checkup::checkup;
 use crate::clickhouse::catalog::probe::probe;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, ReplicaCatalog};
@@ -39,6 +40,7 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
     match api.get_opt(at.name()).await {
         Ok(Some(object)) => {
             seen.object = Some(object.clone());
+            seen.notes.push(operator(&client, &namespace).await);
             seen.notes.extend(settings::internal_replication(&object));
             match connect_as_caller(&client, &object).await {
                 Ok(connection) => {
@@ -61,6 +63,28 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
         Err(error) => seen.notes.push(unreadable("the PublicationCluster", &causes(&error))),
     }
     seen
+}
+
+/// The status of a PublicationCluster stays Ready after its operator has stopped, so this asks the operator itself.
+async fn operator(client: &Client, namespace: &str) -> Note {
+    let (level, message, remedy) = match ping(client, namespace).await {
+        Ok(()) => (Level::Ok, "the operator answers".to_owned(), None),
+        Err(Unanswered::NoOperator(_)) => (
+            Level::Wait,
+            "the operator does not answer, so nothing is published or rebuilt".to_owned(),
+            Some(
+                "Check that its pods run and are ready, and that it watches this namespace. Their log says why one is not.",
+            ),
+        ),
+        Err(Unanswered::Other(why)) => (
+            Level::Warn,
+            format!("cannot tell whether the operator runs: {why}"),
+            Some(
+                "To ask it, you need the right to create, get and delete PublicationPlans in this namespace.",
+            ),
+        ),
+    };
+    plain(level, "operator", "api", message, remedy)
 }
 
 /// Only on a cluster whose replicas are known: a statement of ours goes to all of them or to nobody.

@@ -1,4 +1,4 @@
-//! The `doctor` command runs the operator's checks on a PublicationCluster. It only reads, unless it is asked for a self-test.
+//! The `doctor` command runs the operator's checks on a PublicationCluster. It only reads ClickHouse, unless it is asked for a self-test.
 
 mod cluster;
 mod copies;
@@ -33,7 +33,7 @@ pub(crate) struct Args {
     at: At,
     #[arg(output_option())]
     output: Format,
-    /// Also list the checks that have passed, and the rule of each finding.
+    /// Also list the replicas, the checks that have passed, and the rule of each finding.
     #[arg(verbose_option())]
     verbose: bool,
     /// Test compare-and-swap and EXCHANGE on scratch tables in the control database, then drop those tables.
@@ -52,14 +52,13 @@ pub(super) fn main(args: &Args) -> ExitCode {
             put(&fix::script(&at).await?)?;
             return Ok(0);
         }
-        examine(&at, args.self_test, args.output).await
+        let report = examine(&at, args.self_test).await;
+        tell(&report, args.output, if args.verbose { screen::table } else { screen::summary })?;
+        Ok::<_, Failure>(report.verdict.exit_code())
     });
     told.map_or_else(|error| could_not_tell(&error), ExitCode::from)
 }
 
-/// Prints the report, and gives its exit code.
-pub(super) async fn examine(at: &At, self_test: bool, output: Format) -> Result<u8, Failure> {
-    let report = judge::report(&gather::gather(at, self_test).await);
-    tell(&report, output, screen::table)?;
-    Ok(report.verdict.exit_code())
+pub(super) async fn examine(at: &At, self_test: bool) -> report::Report {
+    judge::report(&gather::gather(at, self_test).await)
 }

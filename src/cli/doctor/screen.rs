@@ -4,17 +4,42 @@ use super::report::{ReplicaView, Report, Step, Verdict};
 use crate::presentation::label::shown;
 use crate::presentation::note::{Level, Note};
 use crate::presentation::text::{columns, wrapped};
+use publication_protocol::types::text::amount;
 
 const WIDTH: usize = 110;
 const SHOWN: usize = 8;
 
+/// What needs attention, and the verdict.
+pub fn summary(report: &Report) -> String {
+    let passed = amount(report.checks.iter().filter(|check| check.level == Level::Ok).count(), "check");
+    let replicas = amount(report.replicas.len(), "replica");
+    format!(
+        "{}{}{passed} passed on {replicas}. --verbose lists them.\n{}",
+        title(report),
+        findings(report),
+        ending(report)
+    )
+}
+
+/// Those that need attention, without their rules.
+pub(in crate::cli) fn findings(report: &Report) -> String {
+    report
+        .checks
+        .iter()
+        .filter(|check| check.level != Level::Ok)
+        .map(|note| note.without_rule(WIDTH))
+        .collect()
+}
+
+fn title(report: &Report) -> String {
+    let names = report.cluster_name.as_ref().zip(report.control_database.as_ref());
+    let names = names.map(|(name, database)| format!(": cluster {name}, control database {database}"));
+    format!("{}{}\n", report.cluster, names.unwrap_or_default())
+}
+
 /// The whole screen.
 pub fn table(report: &Report) -> String {
-    let mut out = report.cluster.clone();
-    if let (Some(name), Some(database)) = (&report.cluster_name, &report.control_database) {
-        out.push_str(&format!(": cluster {name}, control database {database}"));
-    }
-    out.push('\n');
+    let mut out = title(report);
     if !report.replicas.is_empty() {
         out.push_str("\nReplicas\n");
         out.push_str(&columns("  ", &rows_of_replicas(&report.replicas)));
@@ -33,6 +58,11 @@ pub fn table(report: &Report) -> String {
         };
         out.push_str(&columns("  ", &good.iter().map(row).collect::<Vec<_>>()));
     }
+    out + &ending(report)
+}
+
+fn ending(report: &Report) -> String {
+    let mut out = String::new();
     if !report.unchecked.is_empty() {
         let skipped: Vec<&str> = report.unchecked.iter().map(|check| shown(check)).collect();
         let what = format!("Skipped because of the findings: {}.", skipped.join(", "));

@@ -42,6 +42,9 @@ pub(in crate::cli) struct Args {
     /// Give the target's Distributed tables the columns of the restored table, under your ClickHouse login.
     #[arg(long, conflicts_with = "allow_unreachable")]
     pub(super) evolve: bool,
+    /// Show the rows that would be replaced, and restore nothing.
+    #[arg(dry_run_option(), conflicts_with = "allow_unreachable")]
+    pub(super) dry_run: bool,
     /// Id of this run. A repeat with the same id resumes its rollback instead of undoing it.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     pub(super) invocation_id: Option<String>,
@@ -106,7 +109,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
                 }
                 note(&format!("warning: {hidden}."));
             }
-            note(&format!("Rolling {} back to {restored}.", table.name()));
+            note(&format!("{} {} back to {restored}.", args.verb(), table.name()));
             let mut spec = restore(submission.spec.clone(), &operation, partitions);
             spec.discard_writes |= args.hide_new_rows;
             if args.evolve {
@@ -115,6 +118,9 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
                 };
                 let old = history.replaced_by(&operation).ok_or_else(unknown)?;
                 return with_distributed_tables(args, &submission, table, old, &spec).await;
+            }
+            if args.dry_run {
+                return submission.dry_run(&spec, &[]).await;
             }
             submission.create(&spec, &[]).await?
         };
@@ -136,6 +142,9 @@ async fn with_distributed_tables(
     let session = args.connection.session_for("--evolve alters tables")?;
     let live = read(args, submission, &session, table, &table.target).await?;
     let Reversal { before, if_restored, if_refused } = Reversal::of(&session, &live, old).await?;
+    if args.dry_run {
+        return submission.dry_run(spec, &before).await;
+    }
     submission.ask_before_alter(spec, &before).await?;
     adjust(&session, &live, &before).await?;
     let ended = async { submission.follow(&submission.create(spec, &[]).await?).await }.await;
@@ -226,12 +235,17 @@ async fn how_to_keep(submission: &Submission<'_>, table: &Table, old: &str) -> R
 }
 
 impl Args {
+    pub(super) fn verb(&self) -> &'static str {
+        if self.dry_run { "It would roll" } else { "Rolling" }
+    }
+
     pub(super) fn options(&self) -> Options {
         Options {
             namespace: self.which.namespace.clone(),
             output: self.which.output,
             invocation_id: self.invocation_id.clone(),
             verbose: self.verbose,
+            dry_run: self.dry_run,
             name: None,
             deadline: self.deadline,
             timeout: self.timeout,

@@ -44,8 +44,12 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     }
     let mut tables = restoring(&set, &named::all(&client, Some(&namespace)).await?).map_err(Stop::Refused)?;
     tables.iter_mut().for_each(|table| table.discard_writes = args.hide_new_rows);
-    note(&format!("Rolling back the {} of set/{name}.", amount(tables.len(), "table")));
-    submission.follow(&submission.create(&Spec { tables, ..submission.spec.clone() }, &[]).await?).await
+    note(&format!("{} back the {} of set/{name}.", args.verb(), amount(tables.len(), "table")));
+    let spec = Spec { tables, ..submission.spec.clone() };
+    if args.dry_run {
+        return submission.dry_run(&spec, &[]).await;
+    }
+    submission.follow(&submission.create(&spec, &[]).await?).await
 }
 
 /// The `tables` of the rollback. `objects` are the publications of the namespace.

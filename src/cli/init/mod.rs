@@ -47,6 +47,9 @@ pub(super) struct Args {
     /// With --apply, do not ask.
     #[arg(yes_option(), requires = "apply", help_heading = OUTPUT)]
     yes: bool,
+    /// With --apply, show each statement in the plan, and the whole report of doctor.
+    #[arg(verbose_option(), requires = "apply", help_heading = OUTPUT)]
+    verbose: bool,
     /// Print only the SQL. The new user's password comes from PUBLISHER_PASSWORD or --publisher-password-file.
     #[arg(long, group = "with_sql", help_heading = OUTPUT)]
     sql: bool,
@@ -74,7 +77,7 @@ pub(super) struct Args {
     /// Database that authors may publish to. Repeatable. Defaults to all that exist.
     #[arg(long = "database", value_name = "NAME", value_parser = clickhouse_name, help_heading = OUTPUT)]
     databases: Vec<String>,
-    /// Namespace that may publish. Repeatable. Defaults to that of the PublicationCluster.
+    /// Namespace that may publish. --apply creates it if it is missing. Repeatable. Defaults to that of the PublicationCluster.
     #[arg(long = "allow-namespace", value_name = "NAME", value_parser = namespace_name, help_heading = OUTPUT)]
     authors: Vec<String>,
     /// Let authors publish with an INSERT into this table. Publications go to the first --allow-namespace, or to --namespace.

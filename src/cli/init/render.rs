@@ -13,7 +13,7 @@ use publication_protocol::sql::quoting::identifier;
 
 const WIDTH: usize = 110;
 
-pub(super) const CERTIFY: &str =
+const CERTIFY: &str =
     "Once the cluster is ready, `certify DATABASE` tries every feature on it (docs/guides/certify.md).";
 
 /// The PublicationCluster, after the steps that come before it.

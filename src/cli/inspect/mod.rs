@@ -11,8 +11,9 @@ pub(super) use gather::{Cluster, find};
 
 use super::access::{Access, stated};
 use super::clusters;
-use super::exit::{block_on, could_not_tell, usage_error};
+use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
+use super::named::table_of;
 use super::output::{Format, tell};
 use super::shared::SharedOptions;
 use super::target::TableArgs;
@@ -69,9 +70,10 @@ pub(crate) struct Args {
 
 /// Prints the report.
 pub(super) fn main(args: &Args) -> ExitCode {
-    let (database, target) = match args.table.names() {
+    let (database, target) = match table_of(args.table.written(), &args.at.access, args.at.namespace.as_ref())
+    {
         Ok(names) => names,
-        Err(why) => return usage_error(&why),
+        Err(code) => return code,
     };
     let told = block_on(async {
         let report = report(&args.at, &database, &target).await?;

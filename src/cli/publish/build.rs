@@ -32,13 +32,19 @@ impl From<Error> for Stop {
     }
 }
 
-/// Also gives the cluster, if the candidate is sharded.
+pub(super) enum Built {
+    /// It has the cluster's name if the candidate is sharded.
+    Created(Box<ClusterPublication>, Option<String>),
+    /// A dry run has ended with this exit code.
+    Tried(u8),
+}
+
 pub(super) async fn build_and_create(
     args: &Args,
     submission: &Submission<'_>,
     session: &Session,
     query: &str,
-) -> Result<(ClusterPublication, Option<String>), Stop> {
+) -> Result<Built, Stop> {
     match attempt(args, submission, session, query).await {
         // A file keeps its connection busy, and a pipe can be read only once.
         Err(Stop::Unknown(why)) if session.was_cut() && args.file.is_none() => {
@@ -56,7 +62,7 @@ async fn attempt(
     submission: &Submission<'_>,
     session: &Session,
     query: &str,
-) -> Result<(ClusterPublication, Option<String>), Stop> {
+) -> Result<Built, Stop> {
     let (target, route, query, mut sources) =
         submission.unless_interrupted(check(args, submission, session, query)).await?;
     let name = fresh_name(args, args.terms.is_partial() && !target.is_missing())?;
@@ -86,9 +92,11 @@ async fn attempt(
             spec.partitions = partitions;
         }
         spec.discard_writes |= args.discard_writes;
-        // As late as possible, so that a failed load or check changes nothing.
-        submission.ask_before_alter(&spec, &widenings).await?;
-        table::adjust(session, &target, &widenings).await?;
+        if !args.options.dry_run {
+            // As late as possible, so that a failed load or check changes nothing.
+            submission.ask_before_alter(&spec, &widenings).await?;
+            table::adjust(session, &target, &widenings).await?;
+        }
         Ok(table_rows)
     };
     let table_rows = match built.await {
@@ -98,6 +106,11 @@ async fn attempt(
             return Err(stop);
         }
     };
+    if args.options.dry_run {
+        let code = submission.dry_run(&spec, &widenings).await;
+        discard(&candidate).await;
+        return code.map(Built::Tried);
+    }
     submission.evolved.get_or_init(|| target.evolves());
     let mut annotations = vec![(TABLE_ROWS_ANNOTATION, table_rows.to_string())];
     annotations.extend(target.structure().map(|digest| (COPIED_FROM_ANNOTATION, digest)));
@@ -115,7 +128,7 @@ async fn attempt(
             note(&format!("Keeping {}, because the operator may be publishing it.", candidate.shown()));
         }
     }
-    Ok((created?, target.sharded_on().map(str::to_owned)))
+    Ok(Built::Created(Box::new(created?), target.sharded_on().map(str::to_owned)))
 }
 
 fn fresh_name(args: &Args, is_partial: bool) -> Result<String, Stop> {
@@ -144,12 +157,11 @@ async fn check(
         Some(path) => Some(args.spelling.of(path, &args.terms).open(session).await?),
         None => None,
     };
-    let stated = file.as_ref().and_then(|file| file.columns(&target));
-    if file.is_some() && (args.table.evolve || (target.is_missing() && stated.is_none())) {
-        return Err(file::has_no_types());
+    if file.is_some() && args.table.evolve {
+        return Err(file::cannot_evolve());
     }
-    let fields = async |target: &Target| match stated {
-        Some(columns) => Ok(columns),
+    let fields = async |target: &Target| match &file {
+        Some(file) => Ok(file.columns(target).await?),
         None => Ok(Query::describe(session, target, query).await?),
     };
     args.table.define(session, &mut target, fields).await?;
@@ -241,13 +253,6 @@ async fn load(
         }
         note(&format!("warning: {change}. The publication undoes that."));
     }
-    if !args.terms.is_partial() || target.is_missing() {
-        submission.counted.get_or_init(|| ChangeStatus {
-            rows: loaded.rows.cast_signed(),
-            previous_rows: (!target.is_missing()).then_some(loaded.previous_rows.cast_signed()),
-            ..ChangeStatus::default()
-        });
-    }
     let mut table_rows = loaded.rows;
     let mut partitions = Vec::new();
     if args.terms.is_partial() {
@@ -260,6 +265,11 @@ async fn load(
         table_rows +=
             loaded.previous_rows.saturating_sub(Content::read(session, target, &listed).await?.rows);
     }
+    submission.counted.get_or_init(|| ChangeStatus {
+        rows: table_rows.cast_signed(),
+        previous_rows: (!target.is_missing()).then_some(loaded.previous_rows.cast_signed()),
+        ..ChangeStatus::default()
+    });
     Ok(Filled { rows: args.terms.rows_of(&loaded)?, partitions, table_rows })
 }
 

@@ -46,12 +46,9 @@ pub(super) struct Spelling {
     trim_spaces: bool,
 }
 
-/// Types that were guessed from some rows would turn a postcode into a number.
-pub(super) fn has_no_types() -> Stop {
+pub(super) fn cannot_evolve() -> Stop {
     Stop::Refused(
-        "--file takes its types from the target, so it cannot --evolve it, and only Parquet can create it. Check --target and your grants on it, \
-         or define the columns first, for example with --query \"SELECT 0::UInt64 AS id, '' AS name WHERE 0\" --min-rows 0 --order-by id"
-            .to_owned(),
+        "--evolve: a file takes its types from the target. Change the columns first, with ALTER TABLE or with --query and --evolve".to_owned(),
     )
 }
 

@@ -16,9 +16,10 @@ pub(super) use platform::Place;
 pub(super) use progress::{Line, draw, redraw};
 pub(super) use table::adjust;
 
-use super::exit::{self, BLOCKED, REFUSED, usage_error};
+use super::exit::{self, BLOCKED, REFUSED};
 use super::failure::Stop;
 use super::login::Connection;
+use super::named::table_of;
 use super::output::note;
 use super::shared::SharedOptions;
 use super::submit::{Options, Spec, Submission};
@@ -26,6 +27,7 @@ use super::target::{TableArgs, reference};
 use super::{clusters, offenders};
 use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef};
 use crate::loader::{parameters, placeholders};
+use build::Built;
 use clap::{ArgGroup, ValueHint};
 use kube::ResourceExt;
 use std::path::{Path, PathBuf};
@@ -89,10 +91,11 @@ struct Destination {
 }
 
 pub(super) fn main(mut args: Args) -> ExitCode {
-    let (database, target) = match args.named.names() {
-        Ok(names) => names,
-        Err(why) => return usage_error(&why),
-    };
+    let (database, target) =
+        match table_of(args.named.written(), &args.options.access, args.options.namespace.as_ref()) {
+            Ok(names) => names,
+            Err(code) => return code,
+        };
     exit::run(async {
         let cluster = match args.cluster.take() {
             Some(cluster) => cluster,
@@ -171,8 +174,12 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
                 note(&format!("Blocked: {why}"));
                 return Ok(BLOCKED);
             }
-            created => created?,
+            built => match built? {
+                Built::Created(object, shards) => (*object, shards),
+                Built::Tried(code) => return Ok(code),
+            },
         },
+        (None, None) if args.options.dry_run => return submission.dry_run(&submission.spec, &[]).await,
         (None, None) => (submission.create(&submission.spec, &[]).await?, None),
     };
     let code = submission.follow(&object).await?;

@@ -4,14 +4,14 @@ use super::subject::{Subject, command};
 use super::tasks::command_of;
 use super::{check, figures};
 use crate::api::{
-    ConditionType, ErrorStatus, Outcome, Reason, RebuildComparison, RebuildPhase, TableRebuild,
-    TableRebuildStatus, Word,
+    ConditionType, Outcome, Reason, RebuildComparison, RebuildPhase, TableRebuild, TableRebuildStatus, Word,
 };
 use crate::cli::display::changes::seconds;
 use crate::cli::failure::Stop;
 use crate::cli::output::{Format, note, tell};
 use crate::cli::publish::{Line, draw};
 use crate::cli::target::{Table, has_ended};
+use crate::cli::wording::with_options;
 use crate::cluster_access::rebuild::candidate;
 use crate::kubernetes::result::is_restored;
 use crate::presentation::text::screen;
@@ -20,7 +20,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::code::ErrorCode;
-use publication_protocol::types::rule::Rule;
 use publication_protocol::types::text::{amount, amount_as};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -35,10 +34,6 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// An operator writes the status every second of a pause.
 const SILENCE: Duration = Duration::from_secs(5);
 
-/// The fields that the operator's remedies name, each with its option.
-const OPTIONS: [(&str, &str); 2] =
-    [("spec.accept", "--accept"), ("spec.backfill.keepPartitions", "--keep-partitions")];
-
 pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> Result<u8, Stop> {
     tokio::select! {
         biased;
@@ -46,7 +41,7 @@ pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> R
         () = subject.kube.interrupted_or_late(subject.args.timeout) => {}
     }
     let status = current(&object).cloned().unwrap_or_default();
-    let text = report(&object);
+    let text = with_options(&report(&object));
     if subject.args.output == Format::Table {
         tell(&(), Format::Table, |()| screen(&text))?;
     } else {
@@ -230,7 +225,7 @@ async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), S
             if status.outcome.is_some() || is_suspended(status) || awaits_switch(status) {
                 return Ok(());
             }
-            let (step, figures) = (step(object, status), figures::line(status));
+            let (step, figures) = (with_options(&step(object, status)), figures::line(status));
             if line.is_some() {
                 draw("");
             }
@@ -299,8 +294,12 @@ pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let code = format!(" ({})", error.code);
     let whole = in_lines(status.error_details.as_deref().unwrap_or(message).trim_end_matches(&code));
     let (first, items) = whole.split_at(whole.find('\n').unwrap_or(whole.len()));
-    let options = options_for(error, &format!("{whole}{remedy}"));
-    format!("{first}{code}{items}{remedy}{options}")
+    // A risk says more than the code that it shares with other faults.
+    let more = String::from_iter(
+        error.risks.iter().map(|risk| format!("\nMore: publication-operator explain {risk}")),
+    );
+    let code = if more.is_empty() { &code } else { "" };
+    format!("{first}{code}{items}{remedy}{more}")
 }
 
 /// A status has a list such as "(1) … (2) …" on one line. This gives each item its own.
@@ -312,16 +311,6 @@ pub(super) fn in_lines(message: &str) -> String {
     }
     lines.push(rest);
     if lines.len() > 2 { lines.join("\n  ") } else { message.to_owned() }
-}
-
-/// Names the option for each field that the error's text names.
-fn options_for(error: &ErrorStatus, text: &str) -> String {
-    if error.rule.as_deref() == Some(Rule::Y7.id()) && error.code == ErrorCode::CandidateNotConverged.as_str()
-    {
-        return "\nThe option for spec.maxPauseSeconds is --max-pause.".to_owned();
-    }
-    let named = OPTIONS.iter().filter(|(field, _)| text.contains(field));
-    String::from_iter(named.map(|(field, option)| format!("\nThe option for {field} is {option}.")))
 }
 
 fn step(object: &TableRebuild, status: &TableRebuildStatus) -> String {
@@ -437,22 +426,4 @@ fn compared(comparison: &RebuildComparison, is_backfill: bool) -> String {
         text += "A server has no query log, so a part that was dropped after the comparison may have gone unnoticed.\n";
     }
     text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_option_is_named_only_for_a_field_that_the_error_names() {
-        let told = |message| {
-            let error = json!({"code": "TARGET_INVALID", "rule": "Y-12"});
-            let status = json!({"outcome": "Blocked", "error": error, "errorDetails": message});
-            let text = problem(&serde_json::from_value(status).unwrap());
-            ["--accept", "--keep-partitions"].map(|option| text.contains(option))
-        };
-        assert_eq!(told("it has LIMIT"), [false, false]);
-        assert_eq!(told("add OtherBatches to spec.accept"), [true, false]);
-        assert_eq!(told("list them in spec.backfill.keepPartitions"), [false, true]);
-    }
 }

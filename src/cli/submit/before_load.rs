@@ -7,7 +7,8 @@ use crate::api::{
 use crate::cli::display::view::View;
 use crate::cli::failure::{Failure, Stop};
 use crate::cli::output::{Format, note, tell};
-use crate::cli::remote_plan::ask;
+use crate::cli::remote_plan::{Unanswered, ask};
+use crate::cli::wording::with_options;
 use crate::environment::kube_now;
 use crate::kubernetes::conditions::Conditions;
 use crate::loader::Adjustment;
@@ -22,10 +23,10 @@ use publication_protocol::types::rule::Rule;
 use serde_json::Value;
 use std::time::Duration;
 
-const REPLICATION_WAIT: Duration = Duration::from_secs(600);
+pub(super) const REPLICATION_WAIT: Duration = Duration::from_secs(600);
 
 impl Submission<'_> {
-    /// Refuses what the operator would block, and shows its warnings. Without an answer, admission still has the last word.
+    /// Refuses what the operator would block, and shows its warnings. If a running operator gives no answer, admission still has the last word.
     /// `to_widen` are the Distributed tables that will fit the candidate by then.
     pub(in crate::cli) async fn ask_before_load(
         &self,
@@ -34,26 +35,28 @@ impl Submission<'_> {
     ) -> Result<(), Stop> {
         let manifest = self.manifest(spec);
         let asked = async { Ok(ask(self.client(), self.namespace(), &manifest, PlanMode::BeforeLoad).await) };
-        match self.unless_interrupted(asked).await? {
+        let answer = self.unless_interrupted(asked).await?;
+        let found = answer.as_ref().map(|it| listed(&Vec::from_iter(it.findings()))).unwrap_or_default();
+        match answer {
             Ok(answer) if answer.verdict == Verdict::Blocked => {
                 if !to_widen.is_empty() && blocks_after(&answer, to_widen).is_empty() {
                     return Ok(());
                 }
                 if answer.findings().any(|it| is_change_of_cluster(&it)) {
-                    let why = format!(
-                        "the cluster's replicas are changing, so nothing was loaded:\n{}",
-                        answer.text
-                    );
+                    let why = format!("the cluster's replicas are changing, so nothing was loaded:\n{found}");
                     return Err(Stop::Unknown(why));
                 }
-                let why = format!(
-                    "the operator would block this publication, so nothing was loaded:\n{}",
-                    answer.text
-                );
+                let why =
+                    format!("the operator would block this publication, so nothing was loaded:\n{found}");
                 return Err(Stop::Refused(why));
             }
-            Ok(answer) if answer.text.is_empty() => {}
-            Ok(answer) => note(&format!("warning: the operator reports:\n{}", answer.text)),
+            Ok(_) if found.is_empty() => {}
+            Ok(_) => note(&format!("warning: the operator reports:\n{found}")),
+            Err(why @ Unanswered::NoOperator(_)) => {
+                return Err(Stop::Unknown(format!(
+                    "the operator would not publish it now, so nothing was loaded: {why}"
+                )));
+            }
             Err(why) => note(&format!("The operator did not check the candidate before the load: {why}.")),
         }
         Ok(())
@@ -80,7 +83,7 @@ impl Submission<'_> {
                 self.print_blocked(manifest, first)?;
                 return Err(Stop::Refused(format!(
                     "the operator would block this publication, so the live table and {tables} are unchanged:\n  {}",
-                    Vec::from_iter(blocks.into_iter().map(|it| it.message)).join("\n  ")
+                    Vec::from_iter(blocks.into_iter().map(|it| with_options(&it.message))).join("\n  ")
                 )));
             }
             // The operator asks for an approval only when the Distributed tables fit, so the ALTER cannot wait for it.
@@ -132,10 +135,28 @@ impl Submission<'_> {
 
 /// What would still block after these statements.
 fn blocks_after(answer: &Answer, adjustments: &[Adjustment]) -> Vec<ReportedFinding> {
+    blocks_among(&Vec::from_iter(answer.findings()), adjustments)
+}
+
+pub(super) fn blocks_among(findings: &[ReportedFinding], adjustments: &[Adjustment]) -> Vec<ReportedFinding> {
     let is_misfit = |it: &ReportedFinding| it.rule == Rule::P4.id() && it.is(ErrorCode::DependentsPresent);
     // Each Distributed table that does not fit is one finding. With more findings than statements, one would remain.
-    let all_will_fit = answer.findings().filter(is_misfit).count() <= adjustments.len();
-    answer.findings().filter(|it| it.level == Level::Block && !(all_will_fit && is_misfit(it))).collect()
+    let all_will_fit = findings.iter().filter(|it| is_misfit(it)).count() <= adjustments.len();
+    findings
+        .iter()
+        .filter(|it| it.level == Level::Block && !(all_will_fit && is_misfit(it)))
+        .cloned()
+        .collect()
+}
+
+/// Each finding with its remedy. The lines are not wrapped, because they go into a scheduler's log.
+pub(super) fn listed(findings: &[ReportedFinding]) -> String {
+    let one = |ReportedFinding { level, code, message, remedy, .. }: &ReportedFinding| {
+        let code = code.as_ref().map(|code| format!(" {code}")).unwrap_or_default();
+        let remedy = remedy.as_ref().map(|remedy| format!("      -> {remedy}\n")).unwrap_or_default();
+        with_options(&format!("  {}{code}\n      {message}\n{remedy}", level.word()))
+    };
+    findings.iter().map(one).collect()
 }
 
 /// Servers cause these findings while they join or leave.

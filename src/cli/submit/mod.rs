@@ -2,6 +2,7 @@
 //! share them, and other commands use their connection to Kubernetes.
 
 mod before_load;
+mod dry_run;
 mod kubernetes;
 mod options;
 mod spec;
@@ -10,7 +11,6 @@ pub(super) use kubernetes::{DRY_RUN, Kube, check_no_secret};
 pub(super) use options::Options;
 pub(super) use spec::{Rows, Spec};
 
-use super::colour;
 use super::display::brief::{Brief, how_to_undo};
 use super::display::watch::{Followed, Viewer, Watch, follow};
 use super::failure::{Failure, Stop};
@@ -94,6 +94,11 @@ impl<'a, K: Followed> Submission<'a, K> {
     pub(super) async fn earlier(&self) -> Result<Option<K>, Stop> {
         let found = self.unless_interrupted(self.existing()).await?;
         if found.is_some() {
+            if self.options.dry_run {
+                let why =
+                    format!("--dry-run: this run has {} already, and would only follow it", self.shown());
+                return Err(Stop::Refused(why));
+            }
             note(&format!("Resuming {}.", self.shown()));
         }
         Ok(found)
@@ -128,8 +133,7 @@ impl<'a, K: Followed> Submission<'a, K> {
     pub(super) async fn follow(&self, object: &K) -> Result<u8, Stop> {
         let stop = self.interrupted_or_late(self.options.timeout);
         let Options { output, verbose, .. } = *self.options;
-        let (is_brief, evolved) =
-            (output == Format::Table && colour::draws() && !verbose, self.evolved.get() == Some(&true));
+        let (is_brief, evolved) = (output == Format::Table && !verbose, self.evolved.get() == Some(&true));
         let mut viewer: Box<dyn Viewer<K>> = match is_brief {
             true => Box::new(Brief::new(object, self.counted.get().cloned(), evolved)),
             false => Box::new(Watch::new(output, true)),

@@ -18,6 +18,9 @@ pub(in crate::cli) struct Options {
     pub output: Format,
     #[arg(verbose_option())]
     pub verbose: bool,
+    /// Show the rows that would be replaced and the results of the checks, and publish nothing. A query or a file is loaded into a candidate, which is dropped again.
+    #[arg(dry_run_option(), conflicts_with = "scheduled")]
+    pub dry_run: bool,
     /// Id of this run. A repeat with the same id resumes its publication.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new(), help_heading = HEADING)]
     pub invocation_id: Option<String>,

@@ -2,11 +2,12 @@
 
 use super::block::Block;
 use super::fields::Fields;
+use super::guess::Guess;
 use super::lines::{Lines, ROW_BYTES_MAX};
 use super::locale::Locale;
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
-use super::{File, Header, Layout, refused, title, unreadable};
+use super::{Column, File, Header, Layout, refused, title, unreadable};
 use crate::author::{Error, Result};
 use publication_protocol::sql::data_type::Type;
 use publication_protocol::sql::quoting::identifier;
@@ -93,6 +94,10 @@ impl Row {
         !self.ends.is_empty() && (0..self.ends.len()).all(has_space)
     }
 
+    fn may_group_digits(&self) -> bool {
+        self.delimiter != b',' && self.escapes != Some(true)
+    }
+
     fn names(&self) -> Vec<String> {
         let name = |field: &[u8]| {
             let name = String::from_utf8_lossy(field.trim_ascii());
@@ -120,7 +125,53 @@ struct Table {
 }
 
 /// The current line is the header, or a title above it.
-pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Result<Layout> {
+pub(super) fn layout(lines: Lines, file: &File, header: &mut Header) -> Result<Layout> {
+    let (table, fields) = table(lines, file, header)?;
+    let format = if table.block.is_some() { "Native" } else { "TabSeparated" };
+    Ok(Layout { format, fields, may_group_digits: table.row.may_group_digits(), rows: Box::new(table) })
+}
+
+/// Reads every row for the columns of a new table. The current line is the header, because no column tells it from a title.
+pub(super) fn guess(lines: Lines, file: &File, mut header: Header) -> Result<Vec<(String, Guess)>> {
+    let escapes = file.escapes.unwrap_or(false);
+    // Among equals the last one counts, which is then the comma.
+    let splits = DELIMITERS.into_iter().rev().filter(|it| !escapes || *it == b'\t').filter_map(|delimiter| {
+        let mut row = Row::new(delimiter, Some(escapes));
+        row.push(lines.current()).then(|| row.names())
+    });
+    let names = splits.max_by_key(Vec::len).unwrap_or_default();
+    if names.first().is_none_or(|name| name.starts_with(|c: char| c.is_ascii_digit() || c == '[')) {
+        return Err(refused(format!(
+            "line {} is not a header. Add a first line that names the columns, or pass --skip-lines",
+            lines.number
+        )));
+    }
+    let as_text = |name: &String| {
+        Column::new(&crate::loader::Field { name: name.clone(), r#type: "String".to_owned() })
+    };
+    header.columns = names.iter().filter(|name| !name.is_empty()).map(as_text).collect();
+    let (mut table, _) = table(lines, file, &mut header)?;
+    table.block = None;
+    let mut guesses = Vec::from_iter(table.names.iter().map(|name| (name.clone(), Guess::default())));
+    let (point, mut sent) = (if file.decimal_comma == Some(true) { ',' } else { '.' }, Vec::new());
+    loop {
+        sent.clear();
+        match table.next(&mut sent)? {
+            Step::Row => {}
+            Step::End => return Ok(guesses.into_iter().filter(|(name, _)| !name.is_empty()).collect()),
+            Step::Empty | Step::Bytes => continue,
+        }
+        for (at, (field, (_, guess))) in table.row.fields().zip(&mut guesses).enumerate() {
+            let field = table.fields.read(table.lines.number, at, field)?;
+            let field = String::from_utf8_lossy(&field);
+            let bare = if table.row.delimiter == b'\t' { &field } else { field.trim_ascii() };
+            let quoted = bare.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).filter(|_| !escapes);
+            if bare == "\\N" { guess.add_null() } else { guess.add(quoted.unwrap_or(bare), point) }
+        }
+    }
+}
+
+fn table(mut lines: Lines, file: &File, header: &mut Header) -> Result<(Table, Vec<Field>)> {
     let (number, mut row) = find_header(&mut lines, file, header)?;
     let place = format!("line {number}");
     let is_spreadsheet = lines.is_utf16 || row.text.starts_with(b"\"") || is_named_csv(file);
@@ -146,23 +197,12 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
     let has_tabs = row.delimiter == b'\t';
     let written = Fields::new(&fields, file, !has_tabs, row.is_padded());
     let block = is_csv.then(|| Block::new(&fields, !has_tabs));
-    let may_group_digits = row.delimiter != b',' && row.escapes != Some(true);
-    let locale = Locale::new(&fields, file, may_group_digits);
-    Ok(Layout {
-        format: if is_csv { "Native" } else { "TabSeparated" },
+    let locale = Locale::new(&fields, file, row.may_group_digits());
+    let unnamed = (0..names.len()).filter(|at| names[*at].is_empty() && !header.ignores("")).collect();
+    Ok((
+        Table { lines, header: row.text.clone(), row, unnamed, names, fields: written, locale, block },
         fields,
-        may_group_digits,
-        rows: Box::new(Table {
-            lines,
-            header: row.text.clone(),
-            row,
-            unnamed: (0..names.len()).filter(|at| names[*at].is_empty() && !header.ignores("")).collect(),
-            names,
-            fields: written,
-            locale,
-            block,
-        }),
-    })
+    ))
 }
 
 fn is_named_csv(file: &File) -> bool {

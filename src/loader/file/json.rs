@@ -1,5 +1,6 @@
 //! JSON lines. The keys of the first line are the header.
 
+use super::guess::Guess;
 use super::lines::Lines;
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind, LINE};
@@ -40,6 +41,56 @@ pub(super) fn layout(lines: Lines, header: &mut Header) -> Result<Layout> {
     let keys = fields.iter().map(|field| (field.name.clone(), is_needed(field))).collect();
     let rows = Box::new(Objects { lines, is_first: true, keys });
     Ok(Layout { format: "JSONEachRow", fields, may_group_digits: false, rows })
+}
+
+/// Reads every line for the columns of a new table, in the order in which the keys appear. An array or an object stays text.
+pub(super) fn guess(mut lines: Lines) -> Result<Vec<(String, Guess)>> {
+    let mut guesses: Vec<(String, Guess)> = Vec::new();
+    let mut is_first = true;
+    while is_first || lines.advance()? {
+        if lines.current().trim_ascii().is_empty() {
+            continue;
+        }
+        keys(&lines)?;
+        let mut values = Vec::from_iter(members(lines.current()));
+        for (name, guess) in &mut guesses {
+            let at = values.iter().position(|(key, _)| key == name);
+            add(guess, at.map_or("null", |at| values.remove(at).1));
+        }
+        for (key, value) in values {
+            let mut guess = Guess::default();
+            add(&mut guess, value);
+            if !is_first {
+                guess.add_null();
+            }
+            guesses.push((key, guess));
+        }
+        is_first = false;
+    }
+    Ok(guesses)
+}
+
+fn add(guess: &mut Guess, value: &str) {
+    match value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        Some(text) => guess.add_string(text),
+        None if value == "null" => guess.add_null(),
+        None => guess.add(value, '.'),
+    }
+}
+
+/// The keys of a valid object, each with the text of its value. A parsed number would have lost digits.
+fn members(object: &[u8]) -> impl Iterator<Item = (String, &str)> {
+    let mut rest = object;
+    let mut next = move || {
+        // One brace, colon or comma stands before each key and each value.
+        let text = rest.trim_ascii_start().get(1..)?.trim_ascii_start();
+        let mut parser = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
+        parser.next()?.ok()?;
+        let (item, after) = text.split_at(parser.byte_offset());
+        rest = after;
+        str::from_utf8(item).ok()
+    };
+    std::iter::from_fn(move || Some((serde_json::from_str(next()?).ok()?, next()?)))
 }
 
 fn keys(lines: &Lines) -> Result<BTreeMap<String, IgnoredAny>> {

@@ -6,6 +6,7 @@
 mod block;
 mod delimited;
 mod fields;
+mod guess;
 mod header;
 mod json;
 mod lines;
@@ -88,6 +89,20 @@ impl File {
         Ok(Opened { file: self, meter, content })
     }
 
+    fn guess_columns(&self, header: Header) -> Result<Vec<super::Field>> {
+        let pipe = || {
+            refused(
+                "the types of a new table come from all rows, and a pipe cannot be read twice. Save it as a file, or create the table first",
+            )
+        };
+        let again = self.path.is_file().then(|| stream::open(&self.path, &Arc::default())).transpose()?;
+        let Some(Content::Text(mut lines)) = again else { return Err(pipe()) };
+        lines.skip(self.skip_lines)?;
+        let guesses =
+            if is_json(&lines) { json::guess(lines)? } else { delimited::guess(lines, self, header)? };
+        Ok(guesses.into_iter().map(|(name, guess)| super::Field { name, r#type: guess.r#type() }).collect())
+    }
+
     /// Refuses the options that only CSV and TSV can obey.
     fn check_undelimited(&self, format: &str) -> Result<()> {
         let given = [("--dialect", self.escapes.is_some()), ("--null", !self.nulls.is_empty())];
@@ -101,11 +116,18 @@ impl File {
 }
 
 impl Opened {
-    /// The columns for a new target. None unless the file states their types.
-    pub(crate) fn columns(&self, target: &Target) -> Option<Vec<super::Field>> {
-        let Content::Parquet(parquet) = &self.content else { return None };
+    /// The columns for a new target. A text file is read to its end for them, because its last row may be the one with a postcode.
+    pub(crate) async fn columns(&self, target: &Target) -> Result<Vec<super::Field>> {
         let header = Header::new(target, &self.file.ignored);
-        Some(parquet.columns().filter(|column| !header.ignores(&column.name)).collect())
+        let mut columns = match &self.content {
+            Content::Parquet(parquet) => parquet.columns().collect(),
+            Content::Text(_) => {
+                let (file, header) = (self.file.clone(), Header::new(target, &self.file.ignored));
+                in_thread(move || file.guess_columns(header)).await?
+            }
+        };
+        columns.retain(|column| !header.ignores(&column.name));
+        Ok(columns)
     }
 
     /// Reads the header, and matches its columns to the target's.
@@ -129,7 +151,7 @@ impl Opened {
                         ));
                     }
                     lines.skip(file.skip_lines)?;
-                    let layout = match lines.current().trim_ascii_start().starts_with(b"{") {
+                    let layout = match is_json(&lines) {
                         true => {
                             file.check_undelimited("JSON lines")?;
                             json::layout(lines, &mut header)
@@ -160,6 +182,10 @@ impl Opened {
             upload: Some(upload),
         })
     }
+}
+
+fn is_json(lines: &lines::Lines) -> bool {
+    lines.current().trim_ascii_start().starts_with(b"{")
 }
 
 /// Starts work that may wait for a pipe. A runtime would wait for its own blocking threads before the command can end.

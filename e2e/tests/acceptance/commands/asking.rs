@@ -17,10 +17,8 @@ use std::path::Path;
 pub const CASES: &[Case] = &[
     case("asking_refuses_before_a_load_that_would_never_end", 2, |s| Box::pin(before_the_load(s))),
     case("asking_gives_an_author_the_plan_of_the_platform", 2, |s| Box::pin(same_plan(s))),
-    case("asking_is_optional_for_operator_and_author", 2, |s| Box::pin(optional(s))),
+    case("asking_is_optional_without_its_crd", 2, |s| Box::pin(optional(s))),
 ];
-
-const GRACE: std::time::Duration = std::time::Duration::from_secs(15);
 
 /// Exit code 1 with these words, and neither a load nor a candidate.
 async fn refused(s: &Stage, desk: &Desk, more: &[&str], words: &str) -> Result<()> {
@@ -185,15 +183,7 @@ async fn same_plan(s: &mut Stage) -> Result<()> {
 async fn optional(s: &mut Stage) -> Result<()> {
     s.spoilt = true;
     s.tables(true, 5).await?;
-    let (desk, query) = (Desk::new(s).await?, rows(7));
-    expect("exit code", &s.env.operator(0)?.terminate(GRACE).await?, &0)?;
-    let said =
-        desk.run(s, &["--query", &query, "--timeout", "0", "--name", "first"], 2, "Loaded 7 rows").await?;
-    expect(&format!("the note in\n{said}"), &said.contains("before the load: it is busy or stopped"), &true)?;
-    expect("plans that are left", &plans(s, &desk.space).await?.len(), &0)?;
-
-    s.one_operator().await?;
-    s.env.wait_outcome(&desk.space, "first", "Succeeded", SOON).await?;
+    let desk = Desk::new(s).await?;
     s.env.control_plane.kubectl(["delete", "crd", &format!("publicationplans.{GROUP}")]).await?;
     desk.run(s, &["--query", &rows(8)], 0, "before the load: the PublicationPlan CRD is not installed")
         .await?;

@@ -4,6 +4,7 @@ mod asking;
 pub mod cli;
 pub mod doctor;
 mod error_pages;
+mod first_hour;
 mod options;
 mod planned;
 pub mod receipts;
@@ -16,6 +17,7 @@ pub const AREA: &[&[Case]] = &[
     cli::CASES,
     doctor::CASES,
     error_pages::CASES,
+    first_hour::CASES,
     options::CASES,
     planned::CASES,
     receipts::CASES,

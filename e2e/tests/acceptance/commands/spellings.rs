@@ -24,20 +24,20 @@ pub const CASES: &[Case] = &[
 
 /// Works in a new namespace that has the name of the database.
 #[derive(Clone, Copy)]
-struct User<'a> {
+pub(super) struct User<'a> {
     s: &'a Stage,
     kubeconfig: &'a Path,
     has_login: bool,
 }
 
 impl<'a> User<'a> {
-    async fn administrator(s: &'a Stage) -> Result<Self> {
+    pub(super) async fn administrator(s: &'a Stage) -> Result<Self> {
         s.env.namespace(&s.database).await?;
         Ok(Self { s, kubeconfig: s.env.control_plane.kubeconfig(), has_login: true })
     }
 
     /// Expects this exit code and these words, and gives the standard output. `{db}` stands for the database.
-    async fn run(&self, line: &str, code: i32, words: &str) -> Result<String> {
+    pub(super) async fn run(&self, line: &str, code: i32, words: &str) -> Result<String> {
         let [line, words] = [line, words].map(|it| it.replace("{db}", &self.s.database));
         let mut command = Command::new(paths::operator()?);
         command

@@ -26,6 +26,9 @@ async fn only_commands(s: &mut Stage) -> Result<()> {
     let new = Newcomer::start(s, &[2], &[]).await?;
     new.events(REPLICATED).await?;
     let mut seen = text(&new.init(ALL, 0, READY).await?);
+    contains(&seen, &format!("publish shop.TABLE -n {}", new.namespace))?;
+    let is_long = ["GRANT ", "Passed checks", "Nothing was written"].iter().any(|words| seen.contains(words));
+    expect(&format!("details in\n{seen}"), &is_long, &false)?;
     new.rebuilds_under_inserts().await?;
 
     let before = new.state().await?;
@@ -58,7 +61,7 @@ async fn adds_a_workload(s: &mut Stage) -> Result<()> {
     new.is_refused(HOLD, "the query limits of your workloads").await?;
     new.cluster.sql_everywhere("CREATE RESOURCE my_slots (QUERY)").await?;
     new.is_refused("--rebuilds --hold-writers reports --yes", "needs one value each").await?;
-    new.init(HOLD, 0, "the workload writers is open on every replica").await?;
+    new.init(&format!("{HOLD} --verbose"), 0, "the workload writers is open on every replica").await?;
     new.everywhere_gives(WORKLOADS, "mine\t\nreports\tmine\nwriters\tmine").await?;
 
     for entity in ["WORKLOAD writers", "WORKLOAD reports", "WORKLOAD mine", "RESOURCE my_slots"] {

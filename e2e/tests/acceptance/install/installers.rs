@@ -191,7 +191,7 @@ async fn altinity(s: &mut Stage) -> Result<()> {
     contains(&site.init(&[], 2).await?, "(replica 2) is not verified")?;
     let ready = site.add_snippets(s, &["keeper-map", "keeper-map-chart"]).await?;
     contains(&ready, "warning: the replicas cannot query each other")?;
-    contains(&site.doctor(s, 0).await?, "WARN ACCESS_DENIED (P-7)")?;
+    contains(&site.doctor(s, 0).await?, "WARN ACCESS_DENIED replica connections")?;
 
     // Every member must still answer on an endpoint of its own.
     let members = |urls: &[String]| json!({"spec": {"discovery": null, "members": urls.iter().map(|url| json!({"endpoint": url})).collect::<Value>()}});

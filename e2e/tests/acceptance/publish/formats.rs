@@ -150,7 +150,7 @@ async fn other_writers(s: &mut Stage) -> Result<()> {
 
     bench.desk.target = "fresh".to_owned();
     let design = [&sound[..], &["--order-by", "id"]].concat();
-    bench.refuses("a", "id\n1\n", &design, "only Parquet can create it").await?;
+    bench.refuses("-", "id\n1\n2\n3\n4\n", &design, "a pipe cannot be read twice").await?;
     ends(bench.start("-", &duckdb, &design).await?, 0, "key UUID").await?;
     on_every_replica(s, "SELECT clock, key FROM fresh", &format!("2026-01-02 23:30:00.000000 {KEY}")).await
 }

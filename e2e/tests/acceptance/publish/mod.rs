@@ -134,7 +134,10 @@ async fn bad_input(s: &mut Stage) -> Result<()> {
         (&["/* */ truncate table orders"], "must be one SELECT"),
         (&["SELECT * FROM orders; DROP TABLE orders"], "SYNTAX_ERROR"),
         (&[" ;"], "the query is empty"),
-        (&[&many, "--password-file", &wrong_password], "Authentication failed"),
+        (
+            &[&many, "--password-file", &wrong_password],
+            "refused the user author or its password; check CLICKHOUSE_USER",
+        ),
         (&[&many, "--clickhouse-cluster", "it's"], "has no cluster it's"),
         (&[&many, "--checks-file", &misspelt], "unknown field"),
         (&[&many, "--min-rows", "2", "--max-rows", "1"], "min must not be greater than max"),

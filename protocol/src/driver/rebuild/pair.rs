@@ -13,6 +13,7 @@ use crate::sql::marks::Mark;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
+use crate::types::remedies;
 use crate::types::rule::Rule;
 use crate::types::server_error::TIMEOUT_EXCEEDED;
 
@@ -126,7 +127,9 @@ pub(super) fn table_on<'a>(server: &'a Server, names: &Names, name: &str) -> Res
             "{field}: {name} does not exist on {}; a rebuild needs both tables on every replica",
             server.label
         );
-        Rule::Y1.blocks(code, message)
+        Rule::Y1
+            .blocks(code, message)
+            .remedied(names.repeats_database().then_some(remedies::WITHOUT_DATABASE))
     })
 }
 

@@ -15,8 +15,8 @@ use super::{Args, Given, render};
 use crate::cli::failure::Failure;
 use crate::cli::inspect::At;
 use crate::cli::installer::Installer;
-use crate::cli::output::{Format, put};
-use crate::cli::printed::as_typed;
+use crate::cli::output::{Format, for_people, put};
+use crate::cli::printed::{as_typed, shell_word};
 use crate::cli::{confirm, doctor};
 use crate::clickhouse::catalog::survey::Survey;
 use crate::presentation::note::Level;
@@ -99,24 +99,44 @@ async fn confirmed_plan<'a>(
 /// Waits for the operator, and runs `doctor` if this machine reaches every server.
 async fn examine(setup: &Setup<'_>, home: &Home) -> Result<u8, Failure> {
     let cluster = format!("{}/{}", home.namespace, setup.args.name);
-    put(&format!("Waiting for the operator to check {cluster}.\n"))?;
+    put(&format!(
+        "The users, grants and objects are in place. Waiting for the operator to check {cluster}.\n"
+    ))?;
     let is_ready = registration::becomes_ready(home, &setup.args.name).await?;
     let mut code = 0;
     if setup.replicas.iter().all(|replica| replica.server.is_ok()) {
-        put("\nThe setup is applied. The rest is the report of doctor, which only reads.\n\n")?;
         let at = At { cluster: cluster.clone(), namespace: None, access: setup.args.access.clone() };
-        code = doctor::examine(&at, false, Format::Table).await?;
+        let report = doctor::examine(&at, false).await;
+        let shown = if setup.args.verbose { doctor::screen::table } else { doctor::screen::findings };
+        put(&for_people(&shown(&report)))?;
+        code = report.verdict.exit_code();
     } else {
         put(
             "This machine does not reach every server, so run doctor in the operator's pod (docs/reference/cli.md).\n",
         )?;
     }
-    if is_ready {
-        put(&format!("\n{}\n{cluster} is Ready.\n", render::CERTIFY))?;
-        return Ok(code);
+    if !is_ready {
+        eprintln!(
+            "error: {cluster} exists, but is not Ready. Check that the operator runs, watches this namespace and reaches the servers. Then run the same command again"
+        );
+        return Ok(if code == 0 { NOT_READY } else { code });
     }
-    eprintln!(
-        "error: {cluster} exists, but is not Ready. Check that the operator runs, watches this namespace and reaches the servers. Then run the same command again"
-    );
-    Ok(if code == 0 { NOT_READY } else { code })
+    let next = if code == 0 {
+        next_commands(setup, home)
+    } else {
+        "Fix the findings above before you publish.\n".to_owned()
+    };
+    put(&as_typed(&format!("{cluster} is Ready.\n{next}")))?;
+    Ok(code)
+}
+
+fn next_commands(setup: &Setup<'_>, home: &Home) -> String {
+    let namespace = setup.args.authors.first().unwrap_or(&home.namespace);
+    let database = setup.args.databases.first().map_or("DATABASE", String::as_str);
+    let (table, database) = (shell_word(&format!("{database}.TABLE")), shell_word(database));
+    format!(
+        "With CLICKHOUSE_URL, CLICKHOUSE_USER and CLICKHOUSE_PASSWORD set, go on with one of these:\n  \
+         publication-operator certify {database} -n {namespace}  # tries every feature on scratch tables\n  \
+         publication-operator publish {table} -n {namespace} --query 'SELECT 1 AS id' --order-by id\n"
+    )
 }

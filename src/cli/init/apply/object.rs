@@ -41,11 +41,11 @@ impl Home {
     }
 
     /// The namespace, if it is known to be missing. The platform team may lack the right to read it.
-    pub(super) async fn missing_namespace(&self) -> Option<Object> {
+    pub(super) async fn missing_namespace(&self, name: &str) -> Option<Object> {
         let resource = ApiResource::erase::<Namespace>(&());
         let api: Api<DynamicObject> = Api::all_with(self.client.clone(), &resource);
-        let object = DynamicObject::new(&self.namespace, &resource).data(json!({}));
-        let is_missing = matches!(api.get_opt(&self.namespace).await, Ok(None));
+        let object = DynamicObject::new(name, &resource).data(json!({}));
+        let is_missing = matches!(api.get_opt(name).await, Ok(None));
         is_missing.then_some(Object { api, kind: resource.kind, object, added: Vec::new() })
     }
 }

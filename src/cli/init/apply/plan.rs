@@ -13,12 +13,14 @@ use crate::presentation::text::screen;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::api::PostParams;
 use publication_protocol::admission::preflight::rights::DatabaseScope;
+use publication_protocol::types::text::amount;
 use serde_json::json;
+use std::collections::BTreeSet;
 
 pub(super) struct Plan<'a> {
     pub(super) setup: Setup<'a>,
     pub(super) home: Home,
-    /// The namespace if it is missing, and the objects that the PublicationCluster refers to.
+    /// The namespaces that are missing, and the objects that the PublicationCluster refers to.
     objects: Vec<Object>,
     /// There is one for each account.
     passwords: Vec<String>,
@@ -44,13 +46,23 @@ impl<'a> Plan<'a> {
             objects.extend(certificates(&home, &setup.args.secret, tls).await?);
         }
         let dry_run = PostParams { dry_run: true, ..PostParams::default() };
-        if let Some(namespace) = home.missing_namespace().await {
+        if let Some(namespace) = home.missing_namespace(&home.namespace).await {
             // Kubernetes cannot try an object in a namespace that does not exist yet.
             namespace.write(&dry_run).await.map_err(Stop::Refused)?;
             objects.insert(0, namespace);
         } else {
             for object in objects.iter().chain([&cluster]) {
                 object.write(&dry_run).await.map_err(Stop::Refused)?;
+            }
+        }
+        for name in
+            BTreeSet::from_iter(&setup.args.authors).into_iter().filter(|name| **name != home.namespace)
+        {
+            // Somebody else may be the one who creates namespaces, and the setup does not need this one.
+            if let Some(namespace) = home.missing_namespace(name).await
+                && namespace.write(&dry_run).await.is_ok()
+            {
+                objects.push(namespace);
             }
         }
         Ok(Self { setup, home, objects, passwords, cluster })
@@ -63,7 +75,9 @@ impl<'a> Plan<'a> {
             vec![format!("The ClickHouse cluster {}: {}.", setup.cluster.name, size(&setup.cluster))];
         lines.extend(setup.replicas.iter().map(|replica| format!("  {}", replica.address)));
         lines.push("In ClickHouse, where an existing user keeps its password:".to_owned());
-        lines.extend(render::statements(setup, &[]).iter().map(|statement| format!("  {statement}")));
+        let steps =
+            if setup.args.verbose { render::statements(setup, &[]) } else { steps_in_clickhouse(setup) };
+        lines.extend(steps.iter().map(|step| format!("  {step}")));
         lines.push("In Kubernetes:".to_owned());
         lines.extend(self.objects.iter().chain([&self.cluster]).map(|object| format!("  {}", object.step())));
         let databases = scopes(&setup.object).into_iter().map(|scope| match scope {
@@ -92,6 +106,17 @@ impl<'a> Plan<'a> {
         }
         self.cluster.write(&PostParams::default()).await
     }
+}
+
+fn steps_in_clickhouse(setup: &Setup<'_>) -> Vec<String> {
+    let mut steps = Vec::from_iter(setup.new_databases.iter().map(|name| format!("create database {name}")));
+    steps.extend(setup.new_workloads.iter().cloned());
+    steps.extend(setup.args.accounts().iter().map(|account| format!("create user {}", account.user)));
+    steps.push(format!(
+        "run {} for grants, which --verbose shows",
+        amount(render::all_grants(setup).len(), "statement")
+    ));
+    steps
 }
 
 async fn certificates(home: &Home, secret: &str, tls: &TlsMaterial) -> Result<Vec<Object>, String> {

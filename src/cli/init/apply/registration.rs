@@ -17,6 +17,7 @@ use std::time::Duration;
 
 /// The operator looks at a refused cluster again within a minute.
 const READY_WITHIN: Duration = Duration::from_secs(180);
+const UNSEEN_AFTER: Duration = Duration::from_secs(10);
 
 fn api(home: &Home) -> Api<PublicationCluster> {
     Api::namespaced(home.client.clone(), &home.namespace)
@@ -128,6 +129,10 @@ pub(super) async fn becomes_ready(home: &Home, name: &str) -> Result<bool, Failu
             Some(ready) if ready.message != said => {
                 put(&screen(&format!("  {}: {}\n", ready.reason, ready.message)))?;
                 said.clone_from(&ready.message);
+            }
+            None if said.is_empty() && wait.elapsed() > UNSEEN_AFTER => {
+                said = "  The operator has not seen it yet. Check that it runs, and that it watches this namespace.\n".to_owned();
+                put(&said)?;
             }
             _ => {}
         }

@@ -6,6 +6,7 @@ use crate::observation::inventory::Replica;
 use crate::record::repair::is_fresh_name;
 use crate::record::{Dispatch, Record};
 use crate::strategy::exchange::replica::ReplicaState;
+use crate::types::canonical::Canonical;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, Random, ServerUuid};
@@ -13,6 +14,9 @@ use crate::types::limits::{CLEANUP_EPOCHS_MAX, RETIRE_AGAIN_MS, STALLED_REOBSERV
 use crate::types::rule::Rule;
 use crate::types::server_error::error_names;
 use std::collections::BTreeMap;
+
+/// After this long without a write, a candidate with the wrong number of rows is `Blocked`. It is looked at as often as before.
+const IDLE_CANDIDATE_MS: u64 = 60_000;
 
 /// Ends a pass that these findings stand against.
 ///
@@ -29,8 +33,9 @@ pub fn troubled(memory: &mut Memory, findings: &[Finding], now: Now, random: &Ra
     let since = *memory.trouble_since.get_or_insert(now.boot_ms);
     let lasted = now.boot_ms.saturating_sub(since);
     let again = memory.backoff(BACKOFF_DOUBLINGS_MAX, random);
+    let is_idle = memory.miscounted_for(findings, now) > IDLE_CANDIDATE_MS;
     if blocking().next().is_none() {
-        let over = unreachable && lasted > UNOBSERVED_GRACE_MS;
+        let over = is_idle || (unreachable && lasted > UNOBSERVED_GRACE_MS);
         return (if over { End::Stalled } else { End::Waiting }, Requeue::AfterMs(again));
     }
     let pause = if blocking().all(is_about_the_way) { again.max(lasted) } else { STALLED_REOBSERVE_MS };
@@ -101,6 +106,21 @@ pub(crate) fn is_about_the_way(finding: &Finding) -> bool {
 }
 
 impl Memory {
+    /// B-8: how long the candidate has had the same wrong row counts, with no writer and no replica behind. Those have findings of
+    /// their own, and each message has its count.
+    fn miscounted_for(&mut self, findings: &[Finding], now: Now) -> u64 {
+        if findings.is_empty() || findings.iter().any(|it| it.code != ErrorCode::RowCountMismatch) {
+            self.miscounted = None;
+            return 0;
+        }
+        let counts =
+            findings.iter().fold(Canonical::new("miscounted"), |all, it| all.text(&it.message)).digest();
+        let since =
+            self.miscounted.filter(|(seen, _)| *seen == counts).map_or(now.boot_ms, |(_, since)| since);
+        self.miscounted = Some((counts, since));
+        now.boot_ms.saturating_sub(since)
+    }
+
     /// F-3: bounded exponential backoff with jitter.
     pub(crate) fn backoff(&mut self, doublings_max: u32, random: &Random) -> u64 {
         let step = BACKOFF_FIRST_MS << self.attempt.min(doublings_max);
@@ -167,6 +187,35 @@ mod tests {
         let mut look = |ms: u64| troubled(&mut memory, &away, at(ms), &Random([0; 32])).0;
         let ends = [look(1), look(1 + UNOBSERVED_GRACE_MS), look(2 + UNOBSERVED_GRACE_MS)];
         assert_eq!(ends, [End::Waiting, End::Waiting, End::Stalled]);
+    }
+
+    // proves: B-8
+    #[test]
+    fn a_wrong_count_blocks_once_nobody_has_written_for_a_minute() {
+        let counted =
+            |rows: u32| Rule::B8.waits(ErrorCode::RowCountMismatch, format!("rows: {rows} counted"));
+        let writer = Rule::N2.waits(ErrorCode::CandidateNotConverged, "still being written");
+        let mut memory = Memory::default();
+        for (seconds, findings, end) in [
+            (0, vec![counted(10)], End::Waiting),
+            (61, vec![counted(20)], End::Waiting),
+            (122, vec![writer, counted(20)], End::Waiting),
+            (123, vec![counted(20)], End::Waiting),
+            (183, vec![counted(20)], End::Waiting),
+            (184, vec![counted(20)], End::Stalled),
+            (185, vec![counted(21)], End::Waiting),
+        ] {
+            assert_eq!(
+                troubled(&mut memory, &findings, at(seconds * 1_000), &Random([0; 32])).0,
+                end,
+                "{seconds}"
+            );
+        }
+        assert_eq!(
+            looks(&counted(20), 3_600_000).last(),
+            Some(&(End::Stalled, 32_000)),
+            "the rows may still come"
+        );
     }
 
     // proves: F-3
