@@ -216,8 +216,7 @@ fn files_of_diff_import_only_earlier_ones() {
 
 #[test]
 fn files_of_import_import_only_earlier_ones() {
-    let order =
-        "rules endpoint reach fetches shards source quiet lock report destination progress table insert copier passes rounds inner refresh survey";
+    let order = "rules endpoint reach fetches shards source quiet lock report destination progress table insert copier passes rounds inner refresh survey";
     let own = "Result each each_statement Import Ready";
     assert_order("src/import", "crate::import::", &Vec::from_iter(own.split(' ').chain(order.split(' '))));
 }
@@ -289,8 +288,8 @@ fn controllers_import_only_earlier_ones() {
 
 #[test]
 fn files_of_the_command_line_import_only_earlier_ones() {
-    let helpers = "failure called help printed colour output exit confirm text proxy access target remains named clusters installer \
-                   offenders password grant_statement request_grants workload rules words remote_plan display submit completion_args";
+    let helpers = "failure called help printed colour output interrupt exit confirm text proxy shared login access target remains named clusters installer \
+                   offenders password grant_statement request_grants workload rules words risks wording remote_plan display submit completion_args";
     let commands = "run explain plan inspect adjudicate repair receipt grants doctor init placement publish diff import history rebuild \
                     approve status tables prune certify";
     // `completion` reads the other commands from the parser.

@@ -24,6 +24,8 @@ const HEADERS_MAX: usize = 20_000;
 const HEAD_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// The end of a body may be an error, so this much is passed on only when the body has ended.
 const HELD_BYTES: usize = 1024 * 1024;
+/// `UNKNOWN_USER`, `WRONG_PASSWORD`, `REQUIRED_PASSWORD` and `AUTHENTICATION_FAILED`.
+const LOGIN_REFUSED: [u32; 4] = [192, 193, 194, 516];
 
 pub(crate) type Body = UnsyncBoxBody<Bytes, std::io::Error>;
 
@@ -37,6 +39,8 @@ pub(crate) struct Login {
     pub url: String,
     pub user: String,
     pub password: String,
+    /// What to do if the server refuses the user or the password.
+    pub if_refused: String,
     pub tls: TlsMaterial,
 }
 
@@ -48,6 +52,7 @@ pub(super) struct Client {
     pub label: String,
     pub user: String,
     pub password: String,
+    pub if_refused: String,
     /// These fields go with each statement in a form, because servers and proxies log URLs.
     pub form: Vec<(String, String)>,
     /// The server is too old for these settings, so they are not sent.
@@ -57,7 +62,8 @@ pub(super) struct Client {
 /// Gives the URL, and its host and port.
 pub(super) fn parsed(url: &str) -> Result<(url::Url, String)> {
     // The URL is not repeated: it may hold a password.
-    let bad_url = || Error::Refused("the ClickHouse URL must be http(s)://HOST:PORT, without credentials".into());
+    let bad_url =
+        || Error::Refused("the ClickHouse URL must be http(s)://HOST:PORT, without credentials".into());
     let label = Endpoint::parse(url).ok_or_else(bad_url)?.label().to_owned();
     Ok((url::Url::parse(url).map_err(|_| bad_url())?, label))
 }
@@ -84,8 +90,17 @@ impl Client {
             .http1_max_headers(HEADERS_MAX)
             .http1_max_buf_size(HEAD_BYTES_MAX)
             .build(connector);
-        let Login { user, password, .. } = login;
-        Ok(Self { http, url, label, user, password, form: Vec::new(), unknown_settings: Vec::new() })
+        let Login { user, password, if_refused, .. } = login;
+        Ok(Self {
+            http,
+            url,
+            label,
+            user,
+            password,
+            if_refused,
+            form: Vec::new(),
+            unknown_settings: Vec::new(),
+        })
     }
 
     async fn send(&self, sql: Body, settings: &[(&str, &str)]) -> Result<http::Response<Incoming>> {
@@ -148,11 +163,23 @@ impl Client {
         }
         if has_failed || ends_with_an_error(&held) {
             let (text, code) = (String::from_utf8_lossy(&held), code.and_then(|code| code.parse().ok()));
-            return Exception::read(&text, code).map(Err).ok_or_else(|| self.foreign(head.status, &text));
+            let exception = Exception::read(&text, code).ok_or_else(|| self.foreign(head.status, &text))?;
+            return Ok(Err(self.reworded(exception)));
         }
         broken.map_or(Ok(()), Err)?;
         take(&held).map_err(unkept)?;
         Ok(Ok(promised_rows(&head.headers).unwrap_or_default()))
+    }
+
+    /// The server's text for a refused login has many lines, about ClickHouse Cloud and its configuration files. That of another
+    /// server, which the statement has asked, is about another login.
+    fn reworded(&self, Exception { code, message }: Exception) -> Exception {
+        if !LOGIN_REFUSED.contains(&code) || message.contains("Received from") {
+            return Exception { code, message };
+        }
+        let Self { label, user, if_refused, .. } = self;
+        let message = format!("ClickHouse at {label} refused the user {user} or its password; {if_refused}");
+        Exception { code, message }
     }
 
     fn foreign(&self, status: StatusCode, body: &str) -> Error {

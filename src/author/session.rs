@@ -75,6 +75,7 @@ impl Session {
     pub(crate) fn as_user(&self, user: &str, password: &str) -> Self {
         let mut session = Self { pins: OnceLock::new(), ..self.clone() };
         (session.client.user, session.client.password) = (user.to_owned(), password.to_owned());
+        "check that user's password".clone_into(&mut session.client.if_refused);
         session
     }
 

@@ -1,11 +1,13 @@
 //! `publication-operator adjudicate`: shows the evidence, asks, and creates the PublicationVerdict that names it. The
 //! operator reads everything afresh before the verdict takes effect (J-1).
 
-use super::exit::{block_on, could_not_tell, usage_error};
+use super::exit::{block_on, could_not_tell};
 use super::failure::Failure;
 use super::inspect::report::{self, Report};
 use super::inspect::{At, Cluster, Found, find, screen};
+use super::named::table_of;
 use super::output::{Format, for_people, note, put, tell};
+use super::shared::SharedOptions;
 use super::target::TableArgs;
 use crate::api::{Decision, LocalClusterRef, PublicationVerdict, PublicationVerdictSpec};
 use crate::cli::confirm;
@@ -25,7 +27,6 @@ use std::process::ExitCode;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
-#[command(mut_args = At::optional)]
 pub(crate) struct Args {
     #[command(flatten)]
     at: At,
@@ -41,13 +42,13 @@ pub(crate) struct Args {
     #[arg(long)]
     reason: String,
     /// Skip the confirmation and decide on the current evidence.
-    #[arg(long)]
+    #[arg(yes_option())]
     yes: bool,
     /// Skip the confirmation if the evidence still has this digest, as printed by `inspect`.
     #[arg(long)]
     evidence_digest: Option<String>,
     /// Output format. json and yaml never prompt, and need --evidence-digest.
-    #[arg(short, long, value_enum, default_value_t)]
+    #[arg(output_option())]
     output: Format,
 }
 
@@ -150,9 +151,10 @@ pub fn consent(form: Format, yes: bool, seen: Option<&str>, now: &str) -> Consen
 
 /// Runs the command.
 pub(super) fn main(args: &Args) -> ExitCode {
-    let names = match args.table.is_given().then(|| args.table.names()).transpose() {
+    let table = || table_of(args.table.written(), &args.at.access, args.at.namespace.as_ref());
+    let names = match args.table.is_given().then(table).transpose() {
         Ok(names) => names,
-        Err(why) => return usage_error(&why),
+        Err(code) => return code,
     };
     match block_on(adjudicate(args, names.as_ref())) {
         Ok(None) => ExitCode::SUCCESS,

@@ -135,7 +135,11 @@ impl<'a> Partitions<'a> {
 
     fn options(&self, rows: &Selection<'_>) -> Options {
         let has_parts = self.sides.left.table.storage == Storage::MergeTree;
-        Options { partition_id: has_parts.then(|| rows.partition_id.to_owned()), left_parts: rows.left_parts.clone(), ..Options::default() }
+        Options {
+            partition_id: has_parts.then(|| rows.partition_id.to_owned()),
+            left_parts: rows.left_parts.clone(),
+            ..Options::default()
+        }
     }
 
     fn queries<'p>(&self, plan: &'p Plan<'p>) -> Pair<(&Side<'a>, Queries<'p>)> {

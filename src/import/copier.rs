@@ -80,14 +80,20 @@ enum Verdict {
 }
 
 impl<'a> Copier<'a> {
-    pub(super) fn new(shared: &'a Shared<'a>, table: &'a Table, copy: &'a ShardCopy, source: &'a Object) -> Self {
+    pub(super) fn new(
+        shared: &'a Shared<'a>,
+        table: &'a Table,
+        copy: &'a ShardCopy,
+        source: &'a Object,
+    ) -> Self {
         let (shard, rules) = (&shared.source.shards[copy.shard], table.rules(shared));
         Self { shared, table, copy, source, shard, rules, sides: OnceCell::new() }
     }
 
     pub(super) async fn settle(&self, open: &[String], mode: Mode) -> Result<Settled> {
         let batches = futures::stream::iter(open.chunks(open.len().div_ceil(BATCHES_MAX).max(1)));
-        let mut each = batches.map(|ids| self.settle_patiently(ids, mode)).buffer_unordered(READS_AT_ONCE as usize);
+        let mut each =
+            batches.map(|ids| self.settle_patiently(ids, mode)).buffer_unordered(READS_AT_ONCE as usize);
         let mut all = Settled::Equal;
         while let Some(settled) = each.try_next().await? {
             all = all.max(settled);
@@ -160,7 +166,10 @@ impl<'a> Copier<'a> {
         for id in ids {
             let sides = before.of(id);
             // A partition whose rows have all expired may be gone on one side, so a check looks at it too.
-            if matches!(mode, Mode::Copy | Mode::CopyOnce) && self.with(id, |it| it.slices()) == 0 && sides.copy(0).rows() == 0 {
+            if matches!(mode, Mode::Copy | Mode::CopyOnce)
+                && self.with(id, |it| it.slices()) == 0
+                && sides.copy(0).rows() == 0
+            {
                 continue;
             }
             let doubts = self.with(id, |it| it.doubts(&sides, self.rules));
@@ -180,7 +189,13 @@ impl<'a> Copier<'a> {
     }
 
     /// The source may have changed in what cannot be told, so being alike is not enough for a copy of unknown age.
-    async fn first_equal(&self, id: &str, choices: &[Unit], source: &Mark, mode: Mode) -> Result<Option<Unit>> {
+    async fn first_equal(
+        &self,
+        id: &str,
+        choices: &[Unit],
+        source: &Mark,
+        mode: Mode,
+    ) -> Result<Option<Unit>> {
         for unit in choices {
             let _turn = self.shard.turn().await;
             let left_out = match (self.compare(id, *unit, source).await?, mode) {
@@ -202,12 +217,20 @@ impl<'a> Copier<'a> {
         self.with(id, |it| {
             let was_copied = it.slices() == 0 && it.is_busy && it.copy_time.is_some();
             let is_left = mode == Mode::CopyOnce && was_copied && !it.is_small(&source, self.rules);
-            if is_left || it.has_doubts() || it.is_covered(&source) { Vec::new() } else { it.cut(&source, self.rules) }
+            if is_left || it.has_doubts() || it.is_covered(&source) {
+                Vec::new()
+            } else {
+                it.cut(&source, self.rules)
+            }
         })
     }
 
     /// Gives a listing from after the comparisons, and the partitions that differ for the first time although the source did not change.
-    async fn copy_slices<'j>(&self, jobs: &[Job<'j>], before: &Listing) -> Result<(Listing, BTreeSet<&'j String>)> {
+    async fn copy_slices<'j>(
+        &self,
+        jobs: &[Job<'j>],
+        before: &Listing,
+    ) -> Result<(Listing, BTreeSet<&'j String>)> {
         if jobs.is_empty() {
             return Ok((before.clone(), BTreeSet::new()));
         }
@@ -260,7 +283,9 @@ impl<'a> Copier<'a> {
         };
         let _turn = self.shard.turn().await;
         let inserted = insert.run(self.shared, self.shard, self.table).await;
-        inserted.map_err(|error| error.within(&format!("cannot copy the partition {id} of {}", self.table.name)))?;
+        inserted.map_err(|error| {
+            error.within(&format!("cannot copy the partition {id} of {}", self.table.name))
+        })?;
         let mut report = self.table.report.borrow_mut();
         report.copied_rows += source.rows();
         report.copied_rows_in_pause += if self.shared.is_quiet { source.rows() } else { 0 };
@@ -276,7 +301,9 @@ impl<'a> Copier<'a> {
         let may_have_swapped = !is_second && self.may_swap_rows(&source.within(unit.blocks));
         match self.compare(id, unit, &source).await? {
             Comparison::Equal => {}
-            Comparison::EqualExcept { columns } if columns.is_empty() || !may_have_swapped => self.note_inexact(columns),
+            Comparison::EqualExcept { columns } if columns.is_empty() || !may_have_swapped => {
+                self.note_inexact(columns)
+            }
             _ if !is_second => return Ok(Verdict::Different(None)),
             _ => match self.explain(id, unit, if self.shared.with_values { SHOWN_ROWS } else { 0 }).await? {
                 Ok(columns) => self.note_inexact(columns),
@@ -320,13 +347,16 @@ impl<'a> Copier<'a> {
             let partition = self.with(id, Partition::forget);
             let tables = Vec::from_iter(self.copy.slice_tables().take(partition.slices() - 1));
             let attached = attach(self.shard, working, id, &tables).await;
-            attached.map_err(|error| error.within(&format!("cannot add the last rows of {}", self.table.name)))?;
+            attached
+                .map_err(|error| error.within(&format!("cannot add the last rows of {}", self.table.name)))?;
             Result::Ok((id, partition))
         });
         let added = added.await?;
         // A Replicated database with shards lets any replica run the statement.
         if self.shared.destination.servers.in_replicated_database {
-            new.fetched(&new.own, [working], self.shared.patience).await?.map_or(Ok(()), |why| Err(Unavailable(why)))?;
+            new.fetched(&new.own, [working], self.shared.patience)
+                .await?
+                .map_or(Ok(()), |why| Err(Unavailable(why)))?;
         }
         let (after, mut are_known) = (self.list().await?, true);
         for (id, partition) in added {
@@ -342,10 +372,13 @@ impl<'a> Copier<'a> {
 
     async fn slice_table(&self, index: usize) -> Result<&'a str> {
         let Table { name, copy, target, .. } = self.table;
-        let (Some(target), Some(definition), 1..) = (target, self.table.slice_definition(), index) else { return Ok(copy) };
+        let (Some(target), Some(definition), 1..) = (target, self.table.slice_definition(), index) else {
+            return Ok(copy);
+        };
         let create = async || {
             let slice = names::slice(name, self.shard.number, index);
-            let table = Candidate::new(self.shared.destination.endpoint.session(), target, &Route::Local, &slice);
+            let table =
+                Candidate::new(self.shared.destination.endpoint.session(), target, &Route::Local, &slice);
             if let Err(error) = table.create_as(&definition, true).await {
                 // It may exist on some servers, which would fail the next try.
                 let _ = table.drop_table(&slice).await;
@@ -371,7 +404,12 @@ impl<'a> Copier<'a> {
         self.sides(unit.index).await?.compare(&selection(id, unit)).await
     }
 
-    async fn explain(&self, id: &str, unit: Unit, shown_rows: usize) -> Result<std::result::Result<Vec<String>, diff::TableReport>> {
+    async fn explain(
+        &self,
+        id: &str,
+        unit: Unit,
+        shown_rows: usize,
+    ) -> Result<std::result::Result<Vec<String>, diff::TableReport>> {
         self.sides(unit.index).await?.explain(&selection(id, unit), shown_rows).await
     }
 
@@ -411,7 +449,8 @@ impl<'a> Copier<'a> {
 
     async fn list(&self) -> Result<Listing> {
         let tables = [&self.table.copy].into_iter().chain(self.copy.slice_tables());
-        let (source, mut new) = futures::try_join!(self.source_marks(), self.shard.new.marks(tables, |_| false))?;
+        let (source, mut new) =
+            futures::try_join!(self.source_marks(), self.shard.new.marks(tables, |_| false))?;
         Ok(self.copy.listing(source, &self.table.copy, &mut new))
     }
 

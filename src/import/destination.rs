@@ -27,7 +27,13 @@ pub(crate) struct Destination {
 }
 
 impl Destination {
-    pub(crate) async fn connect(session: Session, servers: Target, database: &str, shard_urls: &[String], pace: Pace) -> Result<Self> {
+    pub(crate) async fn connect(
+        session: Session,
+        servers: Target,
+        database: &str,
+        shard_urls: &[String],
+        pace: Pace,
+    ) -> Result<Self> {
         let reach = Reach {
             cluster: Some(servers.cluster.clone()),
             cluster_option: "--clickhouse-cluster",
@@ -193,8 +199,12 @@ impl Destination {
                 )
             }
             Sql::OnShards { statement, shards } => {
-                let servers = self.shards.iter().filter(|it| it.shard_of(it.server().id).is_some_and(|it| shards.contains(&it)));
-                let created = each_statement(servers, async |server| execute_allowing(server, statement).await).await;
+                let servers = self
+                    .shards
+                    .iter()
+                    .filter(|it| it.shard_of(it.server().id).is_some_and(|it| shards.contains(&it)));
+                let created =
+                    each_statement(servers, async |server| execute_allowing(server, statement).await).await;
                 (created.map(drop).map_err(|error| error.within(&format!("cannot create {name}"))), statement)
             }
             Sql::Statement(statement) | Sql::Refresh { statement, .. } => {

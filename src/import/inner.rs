@@ -32,17 +32,27 @@ impl Table {
                 let server = &shared.source.shards[copy.shard].new;
                 let copied = Vec::from_iter(ids.iter().filter(|id| copy.listing.copies[0].of(id).rows() > 0));
                 for ids in copied.chunks(LINKS_AT_ONCE) {
-                    let link = |id: &&String| format!("REPLACE PARTITION ID {} FROM {}", literal(id), new.qualified(&self.copy));
-                    let sql = format!("ALTER TABLE {} {}", new.qualified(&candidate), Vec::from_iter(ids.iter().map(link)).join(", "));
+                    let link = |id: &&String| {
+                        format!("REPLACE PARTITION ID {} FROM {}", literal(id), new.qualified(&self.copy))
+                    };
+                    let sql = format!(
+                        "ALTER TABLE {} {}",
+                        new.qualified(&candidate),
+                        Vec::from_iter(ids.iter().map(link)).join(", ")
+                    );
                     let linked = server.session().execute(&sql, &[("alter_sync", "1")]).await;
                     linked.map_err(|error| error.within(&format!("cannot link the partitions of {name}")))?;
                 }
             }
             // A merge may have left a partition without rows.
             let linked = self.marks_on_shards(shared, &candidate).await?;
-            let is_emptied = |id: &&String| live.iter().zip(&linked).any(|(old, new)| old.of(id).rows() > 0 && new.of(id).rows() == 0);
+            let is_emptied = |id: &&String| {
+                live.iter().zip(&linked).any(|(old, new)| old.of(id).rows() > 0 && new.of(id).rows() == 0)
+            };
             let empty = Vec::from_iter(ids.iter().filter(is_emptied).cloned());
-            let partitions = Vec::from_iter(BTreeSet::from_iter(linked.iter().flat_map(Marks::ids).chain(&empty).cloned()));
+            let partitions = Vec::from_iter(BTreeSet::from_iter(
+                linked.iter().flat_map(Marks::ids).chain(&empty).cloned(),
+            ));
             if partitions.is_empty() {
                 shared.destination.drop_table(&candidate).await?;
                 continue;

@@ -28,7 +28,11 @@ pub(super) struct Insert<'a> {
 impl Insert<'_> {
     pub(super) async fn run(&self, shared: &Shared<'_>, shard: &Shard, table: &Table) -> Result<()> {
         if self.replaces {
-            let drop = format!("ALTER TABLE {} DROP PARTITION ID {}", shard.new.qualified(self.into), literal(self.id));
+            let drop = format!(
+                "ALTER TABLE {} DROP PARTITION ID {}",
+                shard.new.qualified(self.into),
+                literal(self.id)
+            );
             shard.new.session().execute(&drop, DROPPING).await?;
         }
         let (insert, query_id) = (self.sql(shard, table).await?, shared.destination.lock.query_id(COPY));
@@ -64,8 +68,11 @@ impl Insert<'_> {
         if self.is_sorted {
             // The LIMIT keeps the sort on the new server, which numbers the rows as they arrive.
             let key = elements(&table.source.sorting_key).join(", ");
-            select = format!("SELECT * FROM ({select} LIMIT {}) ORDER BY {key}, rowNumberInAllBlocks()", i64::MAX);
-            settings.extend(spilling_settings(session).await?.iter().map(|(name, value)| format!(", {name} = {value}")));
+            select =
+                format!("SELECT * FROM ({select} LIMIT {}) ORDER BY {key}, rowNumberInAllBlocks()", i64::MAX);
+            settings.extend(
+                spilling_settings(session).await?.iter().map(|(name, value)| format!(", {name} = {value}")),
+            );
         }
         let into = shard.new.qualified(self.into);
         Ok(format!("INSERT INTO {into} ({columns}) SETTINGS {settings} {select} SETTINGS {of_read}"))
@@ -81,7 +88,9 @@ pub(super) fn condition(id: &str, blocks: Blocks) -> String {
 /// Links the partition of each slice table to a working table, in their order. That fires no view.
 pub(super) async fn attach(shard: &Shard, working: &str, id: &str, slice_tables: &[&String]) -> Result<()> {
     let new = &shard.new;
-    let each = slice_tables.iter().map(|it| format!("ATTACH PARTITION ID {} FROM {}", literal(id), new.qualified(it)));
+    let each = slice_tables
+        .iter()
+        .map(|it| format!("ATTACH PARTITION ID {} FROM {}", literal(id), new.qualified(it)));
     let sql = format!("ALTER TABLE {} {}", new.qualified(working), Vec::from_iter(each).join(", "));
     new.session().execute(&sql, &[("alter_sync", "1")]).await
 }

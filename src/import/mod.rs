@@ -141,7 +141,15 @@ impl<'a> Import<'a> {
         progress: &'a Progress,
         patience: Patience<'a>,
     ) -> Result<Self> {
-        let ImportOptions { origin, scope, accepted, with_values, finishes, writers_have_stopped, small_bytes } = options;
+        let ImportOptions {
+            origin,
+            scope,
+            accepted,
+            with_values,
+            finishes,
+            writers_have_stopped,
+            small_bytes,
+        } = options;
         let shared = Shared {
             source: Source::connect(origin, &destination.shards, destination.pace).await?,
             destination,
@@ -248,7 +256,9 @@ impl<'a> Import<'a> {
         self.tables.iter_mut().for_each(|it| it.report.get_mut().seconds = 0.0);
         self.catch_up().await?;
         if !self.add_slices().await? {
-            (self.shared.patience.tell)("Comparing a whole partition, because its slices may not add up to it.");
+            (self.shared.patience.tell)(
+                "Comparing a whole partition, because its slices may not add up to it.",
+            );
             self.catch_up().await?;
         }
         self.replicate().await
@@ -257,7 +267,9 @@ impl<'a> Import<'a> {
     /// Ends a run without `--finish`. Only what is in the working tables stays.
     pub(crate) async fn put_away_slices(&self) -> Result<()> {
         self.add_slices().await?;
-        each_statement(self.slice_tables(), async |name| self.shared.destination.drop_table(name).await).await.map(drop)
+        each_statement(self.slice_tables(), async |name| self.shared.destination.drop_table(name).await)
+            .await
+            .map(drop)
     }
 
     fn slice_tables(&self) -> impl Iterator<Item = &String> {
@@ -282,8 +294,7 @@ impl<'a> Import<'a> {
                 write.what
             )));
         }
-        for table in working.iter().filter(|it| objects.has_rows(&it.name) && !replaced.contains(&it.name))
-        {
+        for table in working.iter().filter(|it| objects.has_rows(&it.name) && !replaced.contains(&it.name)) {
             if !table.has_only_published_rows(shared).await? {
                 let name = &table.name;
                 return Err(Refused(format!(
@@ -352,9 +363,11 @@ impl<'a> Import<'a> {
     pub(crate) async fn look(&mut self) -> Result<BTreeSet<String>> {
         let (source, destination) = (&self.shared.source, self.shared.destination);
         quiet::wait(source, &self.names(), self.shared.patience.at_most(LOOK_WAIT)).await?;
-        let ((objects, replicas), names) = (futures::try_join!(source.endpoint.objects(), source.replicas())?, self.names());
-        if let Some(why) =
-            source.separate_copies(&objects, &replicas, |it| names.contains(&it.name) && self.scope.includes(it)).pop()
+        let ((objects, replicas), names) =
+            (futures::try_join!(source.endpoint.objects(), source.replicas())?, self.names());
+        if let Some(why) = source
+            .separate_copies(&objects, &replicas, |it| names.contains(&it.name) && self.scope.includes(it))
+            .pop()
         {
             return Err(Refused(why));
         }
@@ -379,7 +392,9 @@ impl<'a> Import<'a> {
     /// Drops the slice tables, and the working tables that were not published themselves.
     pub(crate) async fn clean_up(&self) -> Result<()> {
         let working = Vec::from_iter(self.tables.iter().filter(|it| it.copy == names::working(&it.name)));
-        for mut report in working.iter().map(|it| it.report.borrow_mut()).filter(|it| it.state != State::Published) {
+        for mut report in
+            working.iter().map(|it| it.report.borrow_mut()).filter(|it| it.state != State::Published)
+        {
             report.state = State::AlreadyThere;
         }
         let names = working.iter().map(|it| &it.copy).chain(self.slice_tables());

@@ -21,7 +21,10 @@ impl Import<'_> {
         self.check_schema().await?;
         let differing = passed?;
         self.last_round = begun.elapsed();
-        self.tables.iter_mut().filter(|it| !it.is_live()).for_each(|it| it.report.get_mut().state = State::Copied);
+        self.tables
+            .iter_mut()
+            .filter(|it| !it.is_live())
+            .for_each(|it| it.report.get_mut().state = State::Copied);
         match self.tables.iter().find(|it| it.is_live() && differing.contains(&it.name)).map(|it| &it.name) {
             Some(name) => Err(Refused(format!(
                 "{name} had the source's rows at the start, but one of them has changed. Run the command again with --replace {name} or --skip {name}"
@@ -37,7 +40,9 @@ impl Import<'_> {
         for table in &self.tables {
             for (copy, source) in table.sources() {
                 let partitions = copy.partitions.borrow();
-                let sliced = partitions.iter().filter(|(_, it)| it.slices() > 1 && (self.shared.is_quiet || !it.is_busy));
+                let sliced = partitions
+                    .iter()
+                    .filter(|(_, it)| it.slices() > 1 && (self.shared.is_quiet || !it.is_busy));
                 let ids = Vec::from_iter(sliced.map(|(id, _)| id.clone()));
                 work.extend((!ids.is_empty()).then(|| (Copier::new(&self.shared, table, copy, source), ids)));
             }
@@ -46,7 +51,10 @@ impl Import<'_> {
             return Ok(true);
         }
         self.replicate().await?;
-        Ok(each_statement(work, async |(copier, ids)| copier.add_slices(&ids).await).await?.into_iter().all(|it| it))
+        Ok(each_statement(work, async |(copier, ids)| copier.add_slices(&ids).await)
+            .await?
+            .into_iter()
+            .all(|it| it))
     }
 
     /// Reads the marks of all tables, and works on those that get a mode. Gives the ones among them that are not equal now.
@@ -61,7 +69,10 @@ impl Import<'_> {
             work.extend(mode(table).map(|mode| (table, open, mode)));
         }
         shared.progress.begin(work.iter().map(|(table, open, _)| {
-            (table.name.clone(), table.copies.iter().zip(open).map(|(copy, ids)| copy.unproved_rows(ids)).sum())
+            (
+                table.name.clone(),
+                table.copies.iter().zip(open).map(|(copy, ids)| copy.unproved_rows(ids)).sum(),
+            )
         }));
         let settled = each(work, async |(table, open, mode)| {
             let begun = Instant::now();
@@ -77,7 +88,8 @@ impl Import<'_> {
             });
             let settled = try_join_all(shards).await?.into_iter().max().unwrap_or(Settled::Equal);
             if settled == Settled::Incomplete {
-                table.published_in_part = Some(table.copies.iter().map(|it| it.listing.copies[0].clone()).collect());
+                table.published_in_part =
+                    Some(table.copies.iter().map(|it| it.listing.copies[0].clone()).collect());
             }
             let report = table.report.get_mut();
             if std::mem::take(&mut report.is_repeated) {
@@ -95,10 +107,17 @@ impl Import<'_> {
         let each_shard = shared.source.shards.iter().enumerate().map(async |(at, shard)| {
             let all = self.tables.iter().flat_map(|table| table.copies.iter().map(move |copy| (table, copy)));
             let own = Vec::from_iter(all.filter(|(_, copy)| copy.shard == at));
-            let sources = BTreeMap::<_, &Object>::from_iter(own.iter().flat_map(|(_, copy)| &copy.source).map(|it| (&it.name, it)));
-            let is_open = |name: &str| sources.get(&name.to_owned()).is_some_and(|it| shared.may_get_late_blocks(it));
-            let copies = own.iter().flat_map(|(table, copy)| [&table.copy].into_iter().chain(copy.slice_tables()));
-            futures::try_join!(shard.old.marks(sources.keys().copied(), is_open), shard.new.marks(copies, |_| false))
+            let sources = BTreeMap::<_, &Object>::from_iter(
+                own.iter().flat_map(|(_, copy)| &copy.source).map(|it| (&it.name, it)),
+            );
+            let is_open =
+                |name: &str| sources.get(&name.to_owned()).is_some_and(|it| shared.may_get_late_blocks(it));
+            let copies =
+                own.iter().flat_map(|(table, copy)| [&table.copy].into_iter().chain(copy.slice_tables()));
+            futures::try_join!(
+                shard.old.marks(sources.keys().copied(), is_open),
+                shard.new.marks(copies, |_| false)
+            )
         });
         let (mut marks, mut open) = (try_join_all(each_shard).await?, Vec::new());
         for table in &mut self.tables {
@@ -106,13 +125,22 @@ impl Import<'_> {
             for copy in &table.copies {
                 let (old, new) = &mut marks[copy.shard];
                 let source = match &copy.source {
-                    Some(source) if source.is_log() => Some(Copier::new(shared, table, copy, source).source_marks().await?),
+                    Some(source) if source.is_log() => {
+                        Some(Copier::new(shared, table, copy, source).source_marks().await?)
+                    }
                     source => source.as_ref().and_then(|it| old.remove(&it.name)),
                 };
                 listings.push(copy.listing(source.unwrap_or_default(), &table.copy, new));
             }
             let rules = table.rules(shared);
-            open.push(table.copies.iter_mut().zip(listings).map(|(copy, listing)| copy.open(listing, rules)).collect());
+            open.push(
+                table
+                    .copies
+                    .iter_mut()
+                    .zip(listings)
+                    .map(|(copy, listing)| copy.open(listing, rules))
+                    .collect(),
+            );
         }
         Ok(open)
     }
@@ -122,17 +150,21 @@ impl Import<'_> {
         let (objects, mut changed) = (self.shared.source.endpoint.objects().await?, BTreeSet::new());
         // A refresh gives its table another UUID, so that counts only for the tables that are copied.
         let is_like = |one: &Object, other: &Object| {
-            one.create_table_query == other.create_table_query || one.without_settings() == other.without_settings()
+            one.create_table_query == other.create_table_query
+                || one.without_settings() == other.without_settings()
         };
         for (at, shard) in self.shared.source.shards.iter().enumerate() {
-            let [now, surveyed] = [&objects, &self.surveyed]
-                .map(|all| BTreeMap::from_iter(all.on(shard.old.server().id).iter().map(|it| (&it.name, it))));
-            let new = now
-                .values()
-                .filter(|it| self.scope.includes(it) && !surveyed.get(&it.name).is_some_and(|was| is_like(was, it)));
+            let [now, surveyed] = [&objects, &self.surveyed].map(|all| {
+                BTreeMap::from_iter(all.on(shard.old.server().id).iter().map(|it| (&it.name, it)))
+            });
+            let new = now.values().filter(|it| {
+                self.scope.includes(it) && !surveyed.get(&it.name).is_some_and(|was| is_like(was, it))
+            });
             let gone = self.tables.iter().filter(|table| {
                 let mut own = table.sources().filter(|(copy, _)| copy.shard == at);
-                own.any(|(_, source)| !now.get(&source.name).is_some_and(|it| it.uuid == source.uuid && is_like(it, source)))
+                own.any(|(_, source)| {
+                    !now.get(&source.name).is_some_and(|it| it.uuid == source.uuid && is_like(it, source))
+                })
             });
             changed.extend(new.map(|it| it.name.as_str()).chain(gone.map(|it| it.name.as_str())));
         }

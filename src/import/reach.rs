@@ -40,7 +40,12 @@ impl Reached {
         }
         let (ports, mut failures) = (self.http_ports().await?, Vec::new());
         for server in servers {
-            let url = derived(self.first.session().url(), self.own_address(), &server.address, ports.get(&server.id));
+            let url = derived(
+                self.first.session().url(),
+                self.own_address(),
+                &server.address,
+                ports.get(&server.id),
+            );
             match self.connect(&url).await {
                 Ok(found) if is_wanted(&found) => return Ok(found),
                 Ok(_) => failures.push(format!("{url} leads to another server")),
@@ -70,10 +75,13 @@ impl Reached {
 
     /// It is empty if some server has no port for the URL's scheme.
     async fn http_ports(&self) -> Result<BTreeMap<u64, String>> {
-        let select = format!("SELECT toString(getServerPort('{}_port')) AS name", self.first.session().url().scheme());
+        let select =
+            format!("SELECT toString(getServerPort('{}_port')) AS name", self.first.session().url().scheme());
         match self.first.all.ask::<Named>(&select).await {
             Err(Refused(_)) => Ok(BTreeMap::new()),
-            ports => Ok(ports?.into_iter().filter_map(|(id, mut rows)| Some((id, rows.pop()?.name))).collect()),
+            ports => {
+                Ok(ports?.into_iter().filter_map(|(id, mut rows)| Some((id, rows.pop()?.name))).collect())
+            }
         }
     }
 }

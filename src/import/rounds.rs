@@ -45,11 +45,16 @@ impl Import<'_> {
         while self.large_partitions(|_| true) > 0 && long_rounds < LONG_ROUNDS_MAX {
             let bytes = self.round().await?;
             // A merge at the end of a round can have spoilt a large slice.
-            let spoilt = self.large_partitions(|it| it.partition.unproved(&it.source).bytes() > SHORT_BYTES.max(2 * bytes));
+            let spoilt = self.large_partitions(|it| {
+                it.partition.unproved(&it.source).bytes() > SHORT_BYTES.max(2 * bytes)
+            });
             if (self.last_round <= SHORT_TIME || bytes <= SHORT_BYTES) && (spoilt == 0 || !self.finishes) {
                 return Ok(());
             }
-            (patience.tell)(&format!("A round took {:.1} s. Catching up again.", self.last_round.as_secs_f64()));
+            (patience.tell)(&format!(
+                "A round took {:.1} s. Catching up again.",
+                self.last_round.as_secs_f64()
+            ));
             long_rounds = if self.last_round < shortest / 5 * 4 { 0 } else { long_rounds + 1 };
             shortest = shortest.min(self.last_round);
         }
@@ -97,7 +102,9 @@ impl Import<'_> {
             causes.extend(self.cause_to_read_whole(it).map(|cause| (&it.table.name, cause)));
             true
         });
-        Vec::from_iter(causes.iter().map(|(name, cause)| format!("the writers wait while a whole partition of {name} is read, because {cause}")))
+        Vec::from_iter(causes.iter().map(|(name, cause)| {
+            format!("the writers wait while a whole partition of {name} is read, because {cause}")
+        }))
     }
 
     fn cause_to_read_whole(&self, large: &Large<'_, '_>) -> Option<&'static str> {
@@ -107,7 +114,8 @@ impl Import<'_> {
         } else if partition.is_busy && table.slice_definition().is_none() {
             Some("its definition has a secret, so it cannot be copied in slices")
         } else {
-            (self.finishes && partition.slices() == 0).then_some("the source has just merged or changed all of it")
+            (self.finishes && partition.slices() == 0)
+                .then_some("the source has just merged or changed all of it")
         }
     }
 

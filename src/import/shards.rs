@@ -103,7 +103,15 @@ pub(super) async fn pair(
             }
         };
         let (settings, reads) = (common_settings(&old, new), Semaphore::new(pace.reads_at_once() as usize));
-        shards.push(Shard { number: servers[0].shard, old, new: Rc::clone(new), address, puller, settings, reads });
+        shards.push(Shard {
+            number: servers[0].shard,
+            old,
+            new: Rc::clone(new),
+            address,
+            puller,
+            settings,
+            reads,
+        });
     }
     Ok(shards)
 }
@@ -114,7 +122,8 @@ fn common_settings(old: &Endpoint, new: &Endpoint) -> String {
 }
 
 async fn address_of(host: &Host, server: &Endpoint) -> Result<Address> {
-    let ports = Ports { plain: server.port("tcp_port").await?, secure: server.port("tcp_port_secure").await? };
+    let ports =
+        Ports { plain: server.port("tcp_port").await?, secure: server.port("tcp_port_secure").await? };
     host.address(ports, server.session().url().scheme() == "https").map_err(Refused)
 }
 
@@ -156,8 +165,12 @@ impl Probe<'_> {
         }
         let shard = servers[0].shard;
         Err(Refused(match source.all.servers.iter().find(is_found).filter(|it| it.shard != shard) {
-            Some(other) => format!("{text} is given for shard {shard}, but leads to shard {}. {of_port}", other.shard),
-            None if has_own => format!("{text} does not always lead to the same server as --from-url. {of_port}"),
+            Some(other) => {
+                format!("{text} is given for shard {shard}, but leads to shard {}. {of_port}", other.shard)
+            }
+            None if has_own => {
+                format!("{text} does not always lead to the same server as --from-url. {of_port}")
+            }
             None => format!("{text} does not always lead to one server of shard {shard}. {of_port}"),
         }))
     }

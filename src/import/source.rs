@@ -48,8 +48,12 @@ impl Source {
     /// `new` has one server of each new shard. Refuses a source that cannot be imported into them at all.
     pub(super) async fn connect(origin: Origin, new: &[Rc<Endpoint>], pace: Pace) -> Result<Self> {
         let Origin { session, cluster, database, addresses, shard_urls } = origin;
-        let reach =
-            Reach { cluster, cluster_option: "--from-clickhouse-cluster", limits: pace.limits(), ..Reach::default() };
+        let reach = Reach {
+            cluster,
+            cluster_option: "--from-clickhouse-cluster",
+            limits: pace.limits(),
+            ..Reach::default()
+        };
         let endpoint = Rc::new(Endpoint::connect(session, reach, &database, "--from-url").await?);
         check_beside(&endpoint, &new[0])?;
         if !endpoint.has_database(&endpoint.own).await? {
@@ -67,7 +71,11 @@ impl Source {
     }
 
     /// Waits until the server that is read in each shard has fetched these tables. Says which has not.
-    pub(super) async fn behind(&self, tables: &BTreeSet<String>, patience: Patience<'_>) -> Result<Option<String>> {
+    pub(super) async fn behind(
+        &self,
+        tables: &BTreeSet<String>,
+        patience: Patience<'_>,
+    ) -> Result<Option<String>> {
         let each = self.shards.iter().map(|it| it.old.fetched(&it.old.own, tables, patience));
         Ok(futures::future::try_join_all(each).await?.into_iter().flatten().next())
     }
@@ -131,7 +139,8 @@ impl Source {
                 let all = objects.on(server.id);
                 for object in all.iter().filter(|it| is_wanted(it)) {
                     let (name, store) = (&object.name, object.store(all));
-                    let is_read = server.id == read || path(read, name).is_some_and(|it| Some(it) == path(server.id, name));
+                    let is_read = server.id == read
+                        || path(read, name).is_some_and(|it| Some(it) == path(server.id, name));
                     if !(store.is_merge_tree() || store.is_log()) || !store.has_rows() {
                         continue;
                     }
@@ -176,7 +185,12 @@ fn replica<'a>(objects: &Objects, replicas: &'a Replicas, server: u64, name: &st
 }
 
 /// Gives that of a table, or of a view's inner table, on one server.
-pub(super) fn keeper_path<'a>(objects: &Objects, replicas: &'a Replicas, server: u64, name: &str) -> Option<&'a str> {
+pub(super) fn keeper_path<'a>(
+    objects: &Objects,
+    replicas: &'a Replicas,
+    server: u64,
+    name: &str,
+) -> Option<&'a str> {
     replica(objects, replicas, server, name).map(|it| it.keeper_path.as_str())
 }
 

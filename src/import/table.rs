@@ -21,8 +21,10 @@ use tokio::sync::OnceCell;
 
 /// With these, a slice table keeps the rows that mark a key as deleted. A replica that is a merge behind has to fetch
 /// the merged part when the slice is added, so that stays small.
-const OF_SLICES: &[(&str, &str)] =
-    &[("allow_experimental_replacing_merge_with_cleanup", "0"), ("max_bytes_to_merge_at_max_space_in_pool", "1073741824")];
+const OF_SLICES: &[(&str, &str)] = &[
+    ("allow_experimental_replacing_merge_with_cleanup", "0"),
+    ("max_bytes_to_merge_at_max_space_in_pool", "1073741824"),
+];
 
 /// What all tables of a run share.
 pub(super) struct Shared<'a> {
@@ -110,7 +112,8 @@ impl ShardCopy {
     /// Takes the marks of `copy` and of the slice tables out of those of the new server.
     pub(super) fn listing(&self, source: Marks, copy: &str, new: &mut BTreeMap<String, Marks>) -> Listing {
         let copies = std::array::from_fn(|index| {
-            let name = if index == 0 { Some(copy) } else { self.slice_tables[index].get().map(String::as_str) };
+            let name =
+                if index == 0 { Some(copy) } else { self.slice_tables[index].get().map(String::as_str) };
             name.and_then(|it| new.remove(it)).unwrap_or_default()
         });
         Listing { source, copies }
@@ -119,7 +122,9 @@ impl ShardCopy {
     /// Gives the rows of these partitions that the last pass did not know to be in the copy.
     pub(super) fn unproved_rows(&self, ids: &[String]) -> u64 {
         let partitions = self.partitions.borrow();
-        ids.iter().filter_map(|id| Some(partitions.get(id)?.unproved(&self.listing.source.of(id)).rows())).sum()
+        ids.iter()
+            .filter_map(|id| Some(partitions.get(id)?.unproved(&self.listing.source.of(id)).rows()))
+            .sum()
     }
 
     /// Gives the partitions that this listing does not show to be equal still.
@@ -139,7 +144,13 @@ impl ShardCopy {
 
 impl Table {
     /// Its copy is the working table at first.
-    pub(super) fn new(name: &str, source: Object, columns: &[&Column], live: String, copies: Vec<ShardCopy>) -> Self {
+    pub(super) fn new(
+        name: &str,
+        source: Object,
+        columns: &[&Column],
+        live: String,
+        copies: Vec<ShardCopy>,
+    ) -> Self {
         let bytes = copies.iter().flat_map(|it| &it.source).map(|it| it.stored_bytes).sum();
         Self {
             source,
@@ -202,9 +213,11 @@ impl Table {
     /// Gives a digest that each write to the source changes.
     pub(super) fn source_digest(&self) -> String {
         let each = self.sources().map(|(copy, source)| (&source.uuid, copy.listing.source.last_writes()));
-        each.fold(Canonical::new("import").text(&self.name), |all, (uuid, writes)| all.text(uuid).text(&writes))
-            .digest()
-            .to_string()
+        each.fold(Canonical::new("import").text(&self.name), |all, (uuid, writes)| {
+            all.text(uuid).text(&writes)
+        })
+        .digest()
+        .to_string()
     }
 
     /// Starts again with another table of the new cluster.

@@ -57,7 +57,9 @@ pub async fn measure() -> Result<Vec<Figure>> {
     let last_rows = format!(
         "INSERT INTO events SELECT {rows} + number, 1, {FIRST_SECOND} + {DAYS} * 86400 - 1, 1 FROM numbers(1000)"
     );
-    let finish = sides.import(&["--finish", "--stop-writers", ASK], async || long(old, &last_rows).await.map(drop)).await?;
+    let finish = sides
+        .import(&["--finish", "--stop-writers", ASK], async || long(old, &last_rows).await.map(drop))
+        .await?;
     sides.require_equal("events", "events").await?;
 
     let name = format!("import of {rows} rows");
@@ -84,7 +86,9 @@ pub async fn small_tables() -> Result<Vec<Figure>> {
             .await?;
     }
     let last_row = format!("INSERT INTO small_0 VALUES (1000, 0, {FIRST_SECOND}, 1)");
-    let run = sides.import(&["--finish", "--stop-writers", ASK], async || long(old, &last_row).await.map(drop)).await?;
+    let run = sides
+        .import(&["--finish", "--stop-writers", ASK], async || long(old, &last_row).await.map(drop))
+        .await?;
     sides.require_equal("merge('^small_')", "merge('^small_')").await?;
     let name = format!("import of {tables} small tables");
     Ok(vec![
@@ -160,7 +164,11 @@ impl Sides {
     }
 
     /// `stop_writers` runs when the command asks for that.
-    pub async fn import(&self, arguments: &[&str], stop_writers: impl AsyncFn() -> Result<()>) -> Result<Run> {
+    pub async fn import(
+        &self,
+        arguments: &[&str],
+        stop_writers: impl AsyncFn() -> Result<()>,
+    ) -> Result<Run> {
         let (old, new) = (self.source.member(0)?, self.env.cluster.member(0)?);
         let mut command = Command::new(paths::operator()?);
         command.args(["import", DATABASE, "-n", SPACE, "--cluster", &format!("{PLATFORM}/{CLUSTER_OBJECT}")]);

@@ -42,10 +42,17 @@ async fn one_table(engine: &str, rows: u64) -> Result<Vec<Figure>> {
     };
     long(old, &format!("CREATE TABLE events {COLUMNS} ENGINE = {engine} ORDER BY id")).await?;
     insert(0, rows).await?;
-    long(new, &format!("CREATE TABLE by_hand ON CLUSTER {CLUSTER} {COLUMNS} ENGINE = Replicated{engine} ORDER BY id")).await?;
+    long(
+        new,
+        &format!(
+            "CREATE TABLE by_hand ON CLUSTER {CLUSTER} {COLUMNS} ENGINE = Replicated{engine} ORDER BY id"
+        ),
+    )
+    .await?;
     sides.settled_cpu_ms().await?;
     let ((user, password), begun) = (old.login(), Instant::now());
-    let remote = format!("remote('127.0.0.1:{}', {DATABASE}.events, '{user}', '{password}')", old.spec.tcp_port);
+    let remote =
+        format!("remote('127.0.0.1:{}', {DATABASE}.events, '{user}', '{password}')", old.spec.tcp_port);
     long(new, &format!("INSERT INTO by_hand SELECT * FROM {remote}")).await?;
     sides.require_equal("events", "by_hand").await?;
     let by_hand = ms(begun.elapsed());
@@ -77,13 +84,15 @@ async fn one_table(engine: &str, rows: u64) -> Result<Vec<Figure>> {
 
     let megabytes = (rows * ROW_BYTES) as f64 / 1e6;
     let name = format!("import of {megabytes} MB of {engine}");
-    let percent = |field: &str| finish.report["tables"][0][field].as_f64().unwrap_or(f64::NAN) * 100.0 / rows as f64;
+    let percent =
+        |field: &str| finish.report["tables"][0][field].as_f64().unwrap_or(f64::NAN) * 100.0 / rows as f64;
     Ok(vec![
         Figure::new(format!("{name}: first copy"), "ms", ms(copy.wall)).against(by_hand).goal_times(1.0),
         Figure::new(format!("{name}: its rate"), "MB/s", megabytes / copy.wall.as_secs_f64()),
         Figure::new(format!("{name}: --finish"), "ms", ms(finish.wall)),
         Figure::new(format!("{name}: rows that --finish copies"), "%", percent("copiedRows")),
-        Figure::new(format!("{name}: of these in the pause"), "%", percent("copiedRowsInPause")).goal(GOAL_PERCENT_IN_PAUSE),
+        Figure::new(format!("{name}: of these in the pause"), "%", percent("copiedRowsInPause"))
+            .goal(GOAL_PERCENT_IN_PAUSE),
         Figure::new(format!("{name}: writers stop"), "ms", ms(finish.pause)).goal(GOAL_PAUSE_MS),
         Figure::new(format!("{name}: estimate of that"), "ms", finish.estimate_ms()),
     ])

@@ -54,7 +54,8 @@ impl Bed {
             Layout::Shards => (2, 2),
             Layout::Growing => (2, 1),
         };
-        let options = Options { name: "import".to_owned(), publisher: false, shards, members, ..Options::default() };
+        let options =
+            Options { name: "import".to_owned(), publisher: false, shards, members, ..Options::default() };
         let mut env = Environment::start(options).await?;
         if layout == Layout::Growing {
             env.cluster.list_all_but(&[1]).await?;
@@ -140,7 +141,10 @@ async fn init(env: &Environment, rebuilds: bool) -> Result<()> {
         first.http()
     );
     let mut command = Command::new(paths::operator()?);
-    command.args(line.split(' ').chain(rebuilds.then_some("--rebuilds"))).env_clear().env("KUBECONFIG", env.control_plane.kubeconfig());
+    command
+        .args(line.split(' ').chain(rebuilds.then_some("--rebuilds")))
+        .env_clear()
+        .env("KUBECONFIG", env.control_plane.kubeconfig());
     command.envs([("CLICKHOUSE_USER", user), ("CLICKHOUSE_PASSWORD", password)]);
     paths::output(&mut command, None).await.map(drop)
 }

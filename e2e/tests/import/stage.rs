@@ -34,7 +34,11 @@ pub struct Shape {
 impl Shape {
     /// The new cluster has as many shards as the source.
     pub fn new(source: Origin, database: DatabaseEngine) -> Self {
-        Self { source, database, layout: if source == Origin::Shards { Layout::Shards } else { Layout::Replicas } }
+        Self {
+            source,
+            database,
+            layout: if source == Origin::Shards { Layout::Shards } else { Layout::Replicas },
+        }
     }
 }
 

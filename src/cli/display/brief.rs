@@ -1,15 +1,17 @@
-//! What a person at a terminal sees of `publish` and `rollback`: one line while it runs, and a summary at the end.
+//! What `publish` and `rollback` show: what the publication waits for, and a summary at the end. A terminal has one line of progress too.
 
 use super::changes::seconds;
 use super::live::{Size, fitted};
 use super::screen::{error_part, is_checking, stuck_part, warning_part};
 use super::view::View;
 use super::watch::{Followed, Shown, Viewer};
-use crate::api::{ChangeStatus, ClusterPublication, Outcome};
+use crate::api::{ChangeStatus, CheckStatus, ClusterPublication, Outcome};
+use crate::cli::colour::draws;
 use crate::cli::failure::Failure;
 use crate::cli::output::{CLEAR_LINE, for_people, put};
 use crate::cli::printed::shell_word;
 use crate::cli::target::split;
+use crate::cli::wording::with_options;
 use crate::planner::screen::is_partial;
 use crate::presentation::audit::{AuditView, change_rows};
 use crate::presentation::text::{columns, screen};
@@ -18,20 +20,59 @@ use std::time::{Duration, Instant};
 
 /// Most waits are over sooner, and are not worth lines that stay on the screen.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
+/// A running operator writes a status at once.
+const UNSEEN_AFTER: Duration = Duration::from_secs(10);
+const UNSEEN: &str = "The operator has not seen the publication yet. Check that it runs, and that it watches this namespace.\n";
+/// How often a log gets the line of progress.
+const LOG_EVERY: Duration = Duration::from_secs(30);
 
 pub(in crate::cli) struct Brief<K> {
     object: K,
     /// What the command counted itself. A status has the rows only if there are checks or an approval.
     counted: Option<ChangeStatus>,
     evolved: bool,
+    /// It had succeeded before this run, so another table may be live by now.
+    is_repeat: bool,
     begun: Instant,
-    /// The code or cause of the present wait, and when to explain it, unless that is done.
-    wait: (Option<String>, Option<Instant>),
+    logged: Instant,
+    /// The code or cause of the present wait.
+    wait: Option<String>,
+    /// When to explain that wait, unless that is done.
+    explain_at: Option<Instant>,
+    /// The last explanation, which the summary does not repeat.
+    explained: String,
 }
 
 impl<K: Followed> Brief<K> {
     pub(in crate::cli) fn new(object: &K, counted: Option<ChangeStatus>, evolved: bool) -> Self {
-        Self { object: object.clone(), counted, evolved, begun: Instant::now(), wait: (None, None) }
+        let begun = Instant::now();
+        let (wait, explain_at, explained) = (None, Some(begun + UNSEEN_AFTER), String::new());
+        let is_repeat = object.shown().whole().is_final();
+        Self {
+            object: object.clone(),
+            counted,
+            evolved,
+            is_repeat,
+            begun,
+            logged: begun,
+            wait,
+            explain_at,
+            explained,
+        }
+    }
+
+    fn summary(&self) -> String {
+        let object = &self.object;
+        let (shown, tables) = (object.shown(), object.publications());
+        let whole = shown.whole();
+        let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
+        let mut out: String =
+            tables.iter().map(|table| table_summary(table, self.counted.as_ref(), self.is_repeat)).collect();
+        let took = whole.started.as_ref().zip(whole.completed.as_ref());
+        let took = took.map(|(from, to)| format!(" in {} s", to.0.duration_since(from.0).as_secs().max(1)));
+        out += &format!("Succeeded{}.\n{}", took.unwrap_or_default(), warning_part(whole));
+        out.extend(how_to_undo(object, self.evolved));
+        out + &format!("Details:     publication-operator status {name} -n {namespace}\n")
     }
 }
 
@@ -45,13 +86,17 @@ impl<K: Followed> Viewer<K> for Brief<K> {
         let shown = self.object.shown();
         let view = shown.whole();
         let wait = view.error.as_ref().map(|error| error.code.clone()).or(view.cause.clone());
-        if wait != self.wait.0 {
-            self.wait = (wait, Some(Instant::now() + EXPLAIN_AFTER));
+        if wait != self.wait {
+            (self.wait, self.explain_at) = (wait, Some(Instant::now() + EXPLAIN_AFTER));
         }
         let is_checking = is_checking(view);
-        let due = self.wait.1.take_if(|at| !is_checking && *at <= Instant::now());
-        let explained = due.map(|_| screen(&(error_part(view) + &stuck_part(view)))).unwrap_or_default();
-        let doing = match (&self.wait.0, &view.replicas_committed) {
+        let mut explained = String::new();
+        if self.explain_at.take_if(|at| !is_checking && *at <= Instant::now()).is_some() {
+            self.explained = if view.is_unseen() && !silent { UNSEEN.to_owned() } else { trouble(view) };
+            explained =
+                if self.explained.is_empty() { explained } else { for_people(&screen(&self.explained)) };
+        }
+        let doing = match (&self.wait, &view.replicas_committed) {
             _ if silent => "the API server is not responding".to_owned(),
             _ if is_checking => "running the checks".to_owned(),
             (Some(wait), _) => format!("waiting ({wait})"),
@@ -59,33 +104,29 @@ impl<K: Followed> Viewer<K> for Brief<K> {
             (None, None) => "waiting for the operator".to_owned(),
         };
         let line = screen(&format!("  {}  {doing}", seconds(self.begun.elapsed())));
+        if !draws() {
+            if self.logged.elapsed() >= LOG_EVERY {
+                (explained, self.logged) = (explained + &line, Instant::now());
+            }
+            return Ok(put(&explained)?);
+        }
         // A line that wraps could not be drawn over.
         let line = fitted(&line, &[], "", Size { rows: usize::MAX, ..Size::now() }).concat();
-        Ok(put(&format!("{CLEAR_LINE}{}{line}", for_people(&explained)))?)
+        Ok(put(&format!("{CLEAR_LINE}{explained}{line}"))?)
     }
 
     fn end(&mut self) -> Result<(), Failure> {
         let shown = self.object.shown();
         let text = match shown.whole().outcome {
-            Some(Outcome::Succeeded) => summary(&self.object, self.counted.as_ref(), self.evolved),
-            Some(_) if self.object.publications().iter().all(has_sent_nothing) => refusal(&self.object),
+            Some(Outcome::Succeeded) => self.summary(),
+            _ if self.object.publications().iter().all(has_sent_nothing) => {
+                refusal(&self.object, &self.explained)
+            }
             _ => shown.screen(),
         };
-        put(&format!("{CLEAR_LINE}{}", for_people(&screen(&text))))?;
+        put(&format!("{}{}", if draws() { CLEAR_LINE } else { "" }, for_people(&screen(&text))))?;
         Ok(())
     }
-}
-
-fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>, evolved: bool) -> String {
-    let (shown, tables) = (object.shown(), object.publications());
-    let whole = shown.whole();
-    let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
-    let mut out: String = tables.iter().map(|table| table_summary(table, counted)).collect();
-    let took = whole.started.as_ref().zip(whole.completed.as_ref());
-    let took = took.map(|(from, to)| format!(" in {} s", to.0.duration_since(from.0).as_secs().max(1)));
-    out += &format!("Succeeded{}.\n{}", took.unwrap_or_default(), warning_part(whole));
-    out.extend(how_to_undo(object, evolved));
-    out + &format!("Details:     publication-operator status {name} -n {namespace}\n")
 }
 
 /// A line with the command that undoes a publication. None unless every old table is kept.
@@ -114,20 +155,36 @@ fn has_sent_nothing(table: &ClusterPublication) -> bool {
     table.status.as_ref().is_some_and(|status| !status.holds_record() && status.dispatch_time.is_none())
 }
 
-fn refusal<K: Followed>(object: &K) -> String {
+fn trouble(view: &View) -> String {
+    let mut view = view.clone();
+    // Before the text is wrapped, which could part the words of a phrase.
+    if let Some(error) = &mut view.error {
+        (error.message, error.remedy) =
+            (with_options(&error.message), error.remedy.as_deref().map(with_options));
+    }
+    error_part(&view) + &stuck_part(&view)
+}
+
+fn refusal<K: Followed>(object: &K, explained: &str) -> String {
+    let shown = object.shown();
+    let state = match shown.whole().outcome {
+        Some(_) => "was not published. The live table is unchanged",
+        None => "is not published yet",
+    };
     let mut out = String::new();
     for table in object.publications() {
-        out += &format!("{} was not published. The live table is unchanged.\n", View::of(&table).target);
+        out += &format!("{} {state}.\n", View::of(&table).target);
         if let Some(change) = AuditView::of(table.status.as_ref()).change {
             out += &columns("  ", &change_rows(&change));
         }
     }
     let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
-    let error = error_part(object.shown().whole());
+    let error = trouble(shown.whole());
+    let error = if error == explained { "" } else { &error };
     format!("{out}{error}Details:     publication-operator status {name} -n {namespace}\n")
 }
 
-fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> String {
+fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>, is_repeat: bool) -> String {
     let (view, audit) = (View::of(table), AuditView::of(table.status.as_ref()));
     let row = |name: &str, value: String| [name.to_owned(), value];
     let mut rows = match (&audit.change, counted, table.spec.rows.exact) {
@@ -137,10 +194,7 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> 
         (None, None, exact) => exact.map(|exact| row("rows", exact.to_string())).into_iter().collect(),
     };
     rows.extend(view.replicas_committed.map(|count| row("replicas", count)));
-    for check in audit.checks.iter().chain(&audit.references) {
-        let message = check.message.as_deref().map(|message| format!(": {message}")).unwrap_or_default();
-        rows.push(row("check", format!("{} {}{message}", check.name, check.result)));
-    }
+    rows.extend(audit.checks.iter().chain(&audit.references).map(check_row));
     let partial = is_partial(&view.candidate, &view.target);
     let old = if partial { "old partitions" } else { "old table" };
     match kept_until(table) {
@@ -150,8 +204,18 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> 
         }
         None => {}
     }
-    let what = if partial { "Partitions of " } else { "" };
-    format!("{what}{} {} live.\n{}", view.target, if partial { "are" } else { "is" }, columns("  ", &rows))
+    let (what, state) = match (partial, is_repeat) {
+        (false, false) => ("", "is live"),
+        (true, false) => ("Partitions of ", "are live"),
+        (false, true) => ("", "was published by an earlier run"),
+        (true, true) => ("Partitions of ", "were published by an earlier run"),
+    };
+    format!("{what}{} {state}.\n{}", view.target, columns("  ", &rows))
+}
+
+pub(in crate::cli) fn check_row(check: &CheckStatus) -> [String; 2] {
+    let message = check.message.as_deref().map(|message| format!(": {message}")).unwrap_or_default();
+    ["check".to_owned(), format!("{} {}{message}", check.name, check.result)]
 }
 
 fn kept_until(table: &ClusterPublication) -> Option<String> {

@@ -6,12 +6,14 @@ use crate::api::{ClusterPublication, Restore, Retain};
 use crate::author::Session;
 use crate::cli::exit::{self, REFUSED};
 use crate::cli::failure::Stop;
+use crate::cli::login::Connection;
 use crate::cli::named;
 use crate::cli::output::note;
 use crate::cli::printed::no_way_back;
 use crate::cli::printed::shell_word;
-use crate::cli::publish::{Connection, Place, adjust};
-use crate::cli::submit::{Options, Rows, Spec, Submission, duration};
+use crate::cli::publish::{Place, adjust};
+use crate::cli::shared::{SharedOptions, duration};
+use crate::cli::submit::{Options, Rows, Spec, Submission};
 use crate::cli::target::Table;
 use crate::loader::{Adjustment, Reversal, Target};
 use clap::Args as ClapArgs;
@@ -22,7 +24,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 #[derive(Debug, ClapArgs)]
-#[command(mut_args = Connection::always)]
 pub(in crate::cli) struct Args {
     #[command(flatten)]
     pub(super) which: Which,
@@ -41,17 +42,18 @@ pub(in crate::cli) struct Args {
     /// Give the target's Distributed tables the columns of the restored table, under your ClickHouse login.
     #[arg(long, conflicts_with = "allow_unreachable")]
     pub(super) evolve: bool,
+    /// Show the rows that would be replaced, and restore nothing.
+    #[arg(dry_run_option(), conflicts_with = "allow_unreachable")]
+    pub(super) dry_run: bool,
     /// Id of this run. A repeat with the same id resumes its rollback instead of undoing it.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     pub(super) invocation_id: Option<String>,
     /// Fail the rollback if the operator has not swapped the tables this long after it was created.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     deadline: Option<Duration>,
-    /// Stop following after this long, with exit code 2. The rollback continues.
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    #[arg(timeout_option(), value_parser = duration)]
     timeout: Option<Duration>,
-    /// On a terminal, show every step and the whole status instead of a summary.
-    #[arg(short, long)]
+    #[arg(verbose_option())]
     verbose: bool,
     #[command(flatten)]
     connection: Connection,
@@ -107,7 +109,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
                 }
                 note(&format!("warning: {hidden}."));
             }
-            note(&format!("Rolling {} back to {restored}.", table.name()));
+            note(&format!("{} {} back to {restored}.", args.verb(), table.name()));
             let mut spec = restore(submission.spec.clone(), &operation, partitions);
             spec.discard_writes |= args.hide_new_rows;
             if args.evolve {
@@ -116,6 +118,9 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
                 };
                 let old = history.replaced_by(&operation).ok_or_else(unknown)?;
                 return with_distributed_tables(args, &submission, table, old, &spec).await;
+            }
+            if args.dry_run {
+                return submission.dry_run(&spec, &[]).await;
             }
             submission.create(&spec, &[]).await?
         };
@@ -137,6 +142,9 @@ async fn with_distributed_tables(
     let session = args.connection.session_for("--evolve alters tables")?;
     let live = read(args, submission, &session, table, &table.target).await?;
     let Reversal { before, if_restored, if_refused } = Reversal::of(&session, &live, old).await?;
+    if args.dry_run {
+        return submission.dry_run(spec, &before).await;
+    }
     submission.ask_before_alter(spec, &before).await?;
     adjust(&session, &live, &before).await?;
     let ended = async { submission.follow(&submission.create(spec, &[]).await?).await }.await;
@@ -227,12 +235,17 @@ async fn how_to_keep(submission: &Submission<'_>, table: &Table, old: &str) -> R
 }
 
 impl Args {
+    pub(super) fn verb(&self) -> &'static str {
+        if self.dry_run { "It would roll" } else { "Rolling" }
+    }
+
     pub(super) fn options(&self) -> Options {
         Options {
             namespace: self.which.namespace.clone(),
             output: self.which.output,
             invocation_id: self.invocation_id.clone(),
             verbose: self.verbose,
+            dry_run: self.dry_run,
             name: None,
             deadline: self.deadline,
             timeout: self.timeout,

@@ -137,7 +137,8 @@ fn tables(tables: &[TableReport]) -> String {
 
 /// Says how long the writers would have to stop, and for which tables.
 pub(super) fn pause<'a>(report: &Report, tables: impl IntoIterator<Item = &'a TableReport>) -> String {
-    let changed = changed(tables).unwrap_or_else(|| "No partition has changed since it was copied.".to_owned());
+    let changed =
+        changed(tables).unwrap_or_else(|| "No partition has changed since it was copied.".to_owned());
     let time = Duration::from_secs_f64(report.estimated_pause_seconds.unwrap_or_default().round());
     format!("{changed} The writers would stop for about {}, with the publications.", rounded(time))
 }

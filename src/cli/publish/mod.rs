@@ -2,7 +2,6 @@
 
 mod build;
 mod checks;
-mod connection;
 mod file;
 mod platform;
 mod progress;
@@ -13,19 +12,22 @@ mod terms;
 
 pub(super) use crate::api::size::bytes;
 pub(super) use checks::{CHECKS, Checks};
-pub(super) use connection::{Connection, Login};
 pub(super) use platform::Place;
 pub(super) use progress::{Line, draw, redraw};
 pub(super) use table::adjust;
 
-use super::exit::{self, BLOCKED, REFUSED, usage_error};
+use super::exit::{self, BLOCKED, REFUSED};
 use super::failure::Stop;
+use super::login::Connection;
+use super::named::table_of;
 use super::output::note;
-use super::submit::{self, Options, Spec, Submission};
+use super::shared::SharedOptions;
+use super::submit::{Options, Spec, Submission};
 use super::target::{TableArgs, reference};
 use super::{clusters, offenders};
 use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef};
 use crate::loader::{parameters, placeholders};
+use build::Built;
 use clap::{ArgGroup, ValueHint};
 use kube::ResourceExt;
 use std::path::{Path, PathBuf};
@@ -40,8 +42,7 @@ pub(super) struct Args {
     line: schedule::CommandLine,
     #[command(flatten)]
     named: TableArgs,
-    /// The PublicationCluster. Defaults to that of the table's earlier publications, or to the only one that the namespace may use.
-    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    #[arg(cluster_option())]
     cluster: Option<ClusterRef>,
     #[arg(skip)]
     to: Destination,
@@ -90,10 +91,11 @@ struct Destination {
 }
 
 pub(super) fn main(mut args: Args) -> ExitCode {
-    let (database, target) = match args.named.names() {
-        Ok(names) => names,
-        Err(why) => return usage_error(&why),
-    };
+    let (database, target) =
+        match table_of(args.named.written(), &args.options.access, args.options.namespace.as_ref()) {
+            Ok(names) => names,
+            Err(code) => return code,
+        };
     exit::run(async {
         let cluster = match args.cluster.take() {
             Some(cluster) => cluster,
@@ -147,7 +149,8 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let request: Vec<&str> =
         query.iter().chain(values).map(String::as_str).chain(args.table.request()).collect();
     let submission: Submission<'_> = Submission::new(&args.options, spec, &request).await?;
-    let session = || Ok::<_, Stop>(args.connection.session()?.with_parameters(&parameters, text));
+    let session =
+        || Ok::<_, Stop>(args.connection.session_for("the load runs")?.with_parameters(&parameters, text));
     let (object, shards) = match (submission.earlier().await?, &query) {
         // The same query may have new rows. Only an invocation id says that this is the same run.
         (Some(object), Some(_)) if object.spec.invocation_id.is_none() && is_published(&object) => {
@@ -171,8 +174,12 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
                 note(&format!("Blocked: {why}"));
                 return Ok(BLOCKED);
             }
-            created => created?,
+            built => match built? {
+                Built::Created(object, shards) => (*object, shards),
+                Built::Tried(code) => return Ok(code),
+            },
         },
+        (None, None) if args.options.dry_run => return submission.dry_run(&submission.spec, &[]).await,
         (None, None) => (submission.create(&submission.spec, &[]).await?, None),
     };
     let code = submission.follow(&object).await?;

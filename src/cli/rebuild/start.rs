@@ -9,6 +9,7 @@ use crate::cli::confirm;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::{check_no_secret, labelled};
+use crate::cli::wording::with_options;
 use crate::cluster_access::rebuild::flow;
 use crate::wait::Wait;
 use kube::ResourceExt;
@@ -29,10 +30,10 @@ const CONFIRMED_ANNOTATION: &str = "clickhouse.dpone.dev/confirmed";
 pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<Option<TableRebuild>, Stop> {
     let Subject { args, table, .. } = subject;
     let definition = RebuildDefinition {
-        order_by: args.order_by.clone(),
-        partition_by: args.partition_by.clone(),
-        engine: args.engine.clone(),
-        sql: args.definition.as_deref().map(migration::read).transpose()?,
+        order_by: args.definition.order_by.clone(),
+        partition_by: args.definition.partition_by.clone(),
+        engine: args.definition.engine.clone(),
+        sql: args.definition.file.as_deref().map(migration::read).transpose()?,
     };
     if let Some(running) = subject.latest.as_ref().filter(|it| !has_ended(it)) {
         return join(subject, running, &definition, checks).await.map(Some);
@@ -84,7 +85,7 @@ async fn join(
     let (spec, name) = (&running.spec, running.name_any());
     let is_of_this_command = running.annotations().get(DEFINITION_ANNOTATION) == Some(&digest(definition));
     let is_equal = (is_of_this_command || spec.definition.as_ref() == Some(definition))
-        && spec.drop_columns == subject.args.drop_column
+        && spec.drop_columns == subject.args.definition.drop_column
         && spec.filter == subject.args.filter
         && spec.columns.is_empty()
         && flow(spec) == Flow::PLAIN;
@@ -207,7 +208,7 @@ async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRe
                 let copies = String::from_iter(status.copies.iter().map(|copy| format!("\nCopy on {copy}")));
                 return Err(Stop::Refused(format!(
                     "{}{copies}{writers}\nNothing was rebuilt.",
-                    problem(status)
+                    with_options(&problem(status))
                 )));
             }
             Some(status) if wait.times_out(PATIENCE.1).await => {

@@ -1,19 +1,18 @@
 //! These files create a ClusterPublication once, and follow it to an exit code that suits a scheduler. `publish` and `rollback`
-//! share them, and other commands use their option parsers and their connection to Kubernetes.
+//! share them, and other commands use their connection to Kubernetes.
 
 mod before_load;
+mod dry_run;
 mod kubernetes;
 mod options;
 mod spec;
 
 pub(super) use kubernetes::{DRY_RUN, Kube, check_no_secret};
-pub(super) use options::{Options, cluster, duration};
+pub(super) use options::Options;
 pub(super) use spec::{Rows, Spec};
 
-use super::colour;
 use super::display::brief::{Brief, how_to_undo};
 use super::display::watch::{Followed, Viewer, Watch, follow};
-use super::exit::exit_code;
 use super::failure::{Failure, Stop};
 use super::output::{Format, note};
 use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
@@ -95,6 +94,11 @@ impl<'a, K: Followed> Submission<'a, K> {
     pub(super) async fn earlier(&self) -> Result<Option<K>, Stop> {
         let found = self.unless_interrupted(self.existing()).await?;
         if found.is_some() {
+            if self.options.dry_run {
+                let why =
+                    format!("--dry-run: this run has {} already, and would only follow it", self.shown());
+                return Err(Stop::Refused(why));
+            }
             note(&format!("Resuming {}.", self.shown()));
         }
         Ok(found)
@@ -129,8 +133,7 @@ impl<'a, K: Followed> Submission<'a, K> {
     pub(super) async fn follow(&self, object: &K) -> Result<u8, Stop> {
         let stop = self.interrupted_or_late(self.options.timeout);
         let Options { output, verbose, .. } = *self.options;
-        let (is_brief, evolved) =
-            (output == Format::Table && colour::draws() && !verbose, self.evolved.get() == Some(&true));
+        let (is_brief, evolved) = (output == Format::Table && !verbose, self.evolved.get() == Some(&true));
         let mut viewer: Box<dyn Viewer<K>> = match is_brief {
             true => Box::new(Brief::new(object, self.counted.get().cloned(), evolved)),
             false => Box::new(Watch::new(output, true)),
@@ -154,7 +157,7 @@ impl<'a, K: Followed> Submission<'a, K> {
                 "The publication has not finished, and continues without this command: {watch}"
             )),
         }
-        Ok(exit_code(outcome))
+        Ok(self.exit_code(outcome))
     }
 
     async fn create_once(&self, spec: &Spec, annotations: &[Annotation]) -> Result<K, Stop> {

@@ -84,7 +84,9 @@ impl Schema<'_> {
             }
         };
         let shards = match self.is_sharded && engine != "KeeperMap" {
-            true => ". The INSERT reads one shard, so give it the address of the source's shard in each new one",
+            true => {
+                ". The INSERT reads one shard, so give it the address of the source's shard in each new one"
+            }
             false => "",
         };
         by_hand(&format!("{reason}{shards}{advice}"), statements)

@@ -301,7 +301,9 @@ impl<'a> Planner<'a> {
             let definition = self.creatable(object, definition)?;
             let sql = match object.is_materialized_view() {
                 true => Sql::Statement(schema.statement(object)),
-                false if schema.unsharded.contains(name) => Sql::Statement(schema.create_table(name, &definition)),
+                false if schema.unsharded.contains(name) => {
+                    Sql::Statement(schema.create_table(name, &definition))
+                }
                 false => Sql::Table { uuid: names::uuid(rand::random(), &essence(&definition)), definition },
             };
             self.create(object, sql, is_again);
@@ -352,7 +354,9 @@ impl<'a> Planner<'a> {
             .push(format!("{name} is not copied, because a refreshable view replaces its rows{copies}"));
         let Some(present) = schema.namesake(name) else {
             let statement = match table.is_merge_tree() {
-                true => schema.create_table(name, &self.creatable(table, schema.refreshed_definition(table))?),
+                true => {
+                    schema.create_table(name, &self.creatable(table, schema.refreshed_definition(table))?)
+                }
                 false => self.creatable(table, Some(schema.statement(table)))?,
             };
             self.create(table, Sql::Statement(statement), false);

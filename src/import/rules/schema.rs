@@ -77,7 +77,12 @@ impl Schema<'_> {
     }
 
     pub(super) fn create_table(&self, name: &str, definition: &str) -> String {
-        format!("CREATE TABLE {}.{}{} {definition}", identifier(self.database), identifier(name), self.on_cluster)
+        format!(
+            "CREATE TABLE {}.{}{} {definition}",
+            identifier(self.database),
+            identifier(name),
+            self.on_cluster
+        )
     }
 
     /// Gives a text of the source with the new database and the new cluster.

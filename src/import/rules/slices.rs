@@ -190,7 +190,8 @@ impl Partition {
         let mut kept = self.slices.len();
         for count in (1..kept).rev().filter(|it| source.has_border_after(self.slices[it - 1].blocks.last)) {
             let last = Blocks { after: self.slices[count - 1].blocks.last, ..self.slices[kept - 1].blocks };
-            let is_large = source.within(last).bytes() > source.within(last.later()).bytes().max(rules.small_bytes);
+            let is_large =
+                source.within(last).bytes() > source.within(last.later()).bytes().max(rules.small_bytes);
             if kept < count_max && (is_large || !rules.expects_writes) {
                 break;
             }
@@ -234,7 +235,8 @@ impl Partition {
         })?;
         let is_proved = surplus.is_empty() && !self.has_doubts();
         let Slice { blocks, source, .. } = self.slices.pop().filter(|_| is_proved)?;
-        let slice = Slice { blocks: blocks.with_earlier(), source, copy: after.copy(0), expires_seconds: None };
+        let slice =
+            Slice { blocks: blocks.with_earlier(), source, copy: after.copy(0), expires_seconds: None };
         Some(Self { slices: vec![slice], proved: 1, ..self })
     }
 }
@@ -251,7 +253,8 @@ mod tests {
     use super::super::marks::tests::mark;
     use super::*;
 
-    const RULES: Rules = Rules { small_bytes: 4, expects_writes: true, keeps_rows: false, may_lose_parts: false };
+    const RULES: Rules =
+        Rules { small_bytes: 4, expects_writes: true, keeps_rows: false, may_lose_parts: false };
     const FIRST: &str = "1_50_3_0_1_500 51_80_3_0_2_300 81_90_2_0_3_100 91_95_1_0_4_50 96_96_0_0_5_10";
 
     fn sides(source: &str) -> Sides {
@@ -335,7 +338,8 @@ mod tests {
     #[test]
     fn slices_count_as_added_only_with_every_part() {
         let now = sides(FIRST);
-        for (gained, is_joined) in [(&[1, 2, 3, 4][..], true), (&[1, 2, 4], false), (&[1, 2, 3, 4, 9], false)] {
+        for (gained, is_joined) in [(&[1, 2, 3, 4][..], true), (&[1, 2, 4], false), (&[1, 2, 3, 4, 9], false)]
+        {
             assert_eq!(copied().joined(&now, &now, gained).is_some(), is_joined, "{gained:?}");
         }
     }

@@ -178,7 +178,8 @@ impl Import<'_> {
         let (mut tables, mut alterations, mut altered) = (Vec::new(), Vec::new(), Vec::new());
         // The usual defaults stand in if the login may not read the server's.
         let windows = new.windows().await.unwrap_or_default();
-        let created = plan.creations.iter().chain(&plan.last).filter(|it| !schema.appending.contains_key(&it.name));
+        let created =
+            plan.creations.iter().chain(&plan.last).filter(|it| !schema.appending.contains_key(&it.name));
         let created = BTreeSet::from_iter(created.map(|it| &it.name));
         for name in created.iter().copied().chain(plan.copied.iter().map(|it| &it.name)) {
             present.check_is_even(&new.database, name)?;
@@ -243,7 +244,8 @@ impl Import<'_> {
         let (source, names) = (&self.shared.source.endpoint, self.names());
         let of_source = async {
             quiet::pending(source, &names).await?;
-            let stuck = quiet::stuck(&self.shared.source, &names, self.shared.patience.at_most(STUCK_AFTER)).await?;
+            let stuck =
+                quiet::stuck(&self.shared.source, &names, self.shared.patience.at_most(STUCK_AFTER)).await?;
             let running =
                 if stuck.is_empty() { quiet::mutations(source, &names).await? } else { BTreeSet::new() };
             report
@@ -361,7 +363,10 @@ impl Import<'_> {
 
     /// Counts each table's expired rows, and gives a refusal for what only the new table would delete.
     async fn lost_history(&self, columns: &Columns) -> Result<Vec<String>> {
-        let copies = self.tables.iter().flat_map(|table| table.sources().map(move |(copy, source)| (table, copy, source)));
+        let copies = self
+            .tables
+            .iter()
+            .flat_map(|table| table.sources().map(move |(copy, source)| (table, copy, source)));
         let refusals = each(copies, async |(table, copy, source)| {
             let shard = &self.shared.source.shards[copy.shard];
             let _turn = shard.turn().await;

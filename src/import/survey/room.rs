@@ -45,13 +45,15 @@ impl Import<'_> {
                 let copied = present.on(shard.new.server().id).iter().find(|it| it.name == *copy);
                 // A table with one copy is on all shards.
                 let number = (table.copies.len() > 1).then_some(shard.number);
-                *needed.entry((number, policy)).or_default() += source.stored_bytes.saturating_sub(copied.map_or(0, |it| it.stored_bytes));
+                *needed.entry((number, policy)).or_default() +=
+                    source.stored_bytes.saturating_sub(copied.map_or(0, |it| it.stored_bytes));
             }
         }
         for (server, Policy { name, free_bytes }) in
             servers.iter().flat_map(|(id, all)| all.iter().map(move |it| (*id, it)))
         {
-            let bytes: u64 = [None, new.shard_of(server)].iter().filter_map(|shard| needed.get(&(*shard, name))).sum();
+            let bytes: u64 =
+                [None, new.shard_of(server)].iter().filter_map(|shard| needed.get(&(*shard, name))).sum();
             let bytes = bytes as f64 * ROOM_FACTOR;
             if bytes > *free_bytes {
                 refusals.insert(format!(

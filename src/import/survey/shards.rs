@@ -45,8 +45,13 @@ impl Import<'_> {
         let count = |objects: &Objects, servers: &[Server]| {
             servers.iter().filter(|server| objects.on(server.id).iter().any(|it| it.name == name)).count()
         };
-        let shards = self.shared.source.endpoint.shards().into_iter().zip(self.shared.destination.endpoint.shards());
-        let each = shards.map(|(old, new)| Holders { shard: old[0].shard, old: count(&found.old, old), new: count(&found.present, new) });
+        let shards =
+            self.shared.source.endpoint.shards().into_iter().zip(self.shared.destination.endpoint.shards());
+        let each = shards.map(|(old, new)| Holders {
+            shard: old[0].shard,
+            old: count(&found.old, old),
+            new: count(&found.present, new),
+        });
         each.collect()
     }
 
@@ -59,14 +64,22 @@ impl Import<'_> {
         each.take(if is_unsharded { 1 } else { usize::MAX }).collect()
     }
 
-    pub(super) async fn other_shards(&self, schema: &Schema<'_>, plan: &Plan<'_>, found: &Found) -> Result<Vec<String>> {
-        let wanted = Vec::from_iter(schema.objects.iter().filter(|it| self.scope.includes(it) && !it.is_detached));
+    pub(super) async fn other_shards(
+        &self,
+        schema: &Schema<'_>,
+        plan: &Plan<'_>,
+        found: &Found,
+    ) -> Result<Vec<String>> {
+        let wanted =
+            Vec::from_iter(schema.objects.iter().filter(|it| self.scope.includes(it) && !it.is_detached));
         let views = wanted.iter().filter(|it| it.appends());
         let mut refusals = Vec::from_iter(views.filter_map(|it| self.other_appends(it, schema, found)));
         for table in plan.copied.iter().filter(|_| schema.is_sharded) {
             let (name, paths) = (&table.name, self.paths(&table.name, found));
             let why = match schema.unsharded.contains(&table.store(schema.objects).name) {
-                true if schema.in_replicated_database => "all shards of the source, which a Replicated database cannot do. Use an Atomic one, or",
+                true if schema.in_replicated_database => {
+                    "all shards of the source, which a Replicated database cannot do. Use an Atomic one, or"
+                }
                 false if BTreeSet::from_iter(&paths).len() < paths.len() => {
                     "some shards of the source, but not over all. Give each shard its own Keeper path there, or"
                 }
@@ -84,13 +97,21 @@ impl Import<'_> {
                 let is_alike = match all.iter().find(|it| it.name == *name) {
                     Some(other) => {
                         let [own, store] = [object.store(schema.objects), other.store(all)];
-                        let sides = [(own, &found.old_columns.stored(&own.name)[..]), (store, &columns.stored(&store.name)[..])];
+                        let sides = [
+                            (own, &found.old_columns.stored(&own.name)[..]),
+                            (store, &columns.stored(&store.name)[..]),
+                        ];
                         let has_same_rows = !plan.copied.iter().any(|it| it.name == *name)
                             || (own.is_log() == store.is_log() && is_like(sides[0], sides[1]));
                         has_same_rows && (!object.is_materialized_view() || query(object) == query(other))
                     }
                     // On the new cluster, the view would also take that shard's inserts.
-                    None => !object.is_materialized_view() || !all.iter().any(|it| object.tables_used().iter().any(|used| used.table == it.name)),
+                    None => {
+                        !object.is_materialized_view()
+                            || !all
+                                .iter()
+                                .any(|it| object.tables_used().iter().any(|used| used.table == it.name))
+                    }
                 };
                 refusals.extend((!is_alike).then(|| {
                     format!(
@@ -106,8 +127,14 @@ impl Import<'_> {
     /// Each server that has such a view appends its rows, so a new shard must not have it more often than the source's.
     fn other_appends(&self, view: &Object, schema: &Schema<'_>, found: &Found) -> Option<String> {
         let (name, holders) = (&view.name, self.holders(&view.name, found));
-        let on_each = schema.namesake(name).unwrap_or(view).refreshable()?.runs_on_each_replica(schema.in_replicated_database);
-        if schema.in_replicated_database && let Some(Holders { shard, .. }) = holders.iter().find(|it| it.old == 0) {
+        let on_each = schema
+            .namesake(name)
+            .unwrap_or(view)
+            .refreshable()?
+            .runs_on_each_replica(schema.in_replicated_database);
+        if schema.in_replicated_database
+            && let Some(Holders { shard, .. }) = holders.iter().find(|it| it.old == 0)
+        {
             return Some(format!(
                 "{name} does not append in shard {shard} of the source, but would in every shard of a Replicated database. Use an Atomic one, or pass --skip {name}"
             ));
@@ -131,7 +158,11 @@ type Defined<'a> = (&'a Object, &'a [&'a Column]);
 
 fn is_like(one: Defined<'_>, other: Defined<'_>) -> bool {
     match one.0.is_log() {
-        true => one.1.iter().map(|it| (&it.name, &it.data_type)).eq(other.1.iter().map(|it| (&it.name, &it.data_type))),
+        true => one
+            .1
+            .iter()
+            .map(|it| (&it.name, &it.data_type))
+            .eq(other.1.iter().map(|it| (&it.name, &it.data_type))),
         false => one.1.len() == other.1.len() && differences(one, other).is_empty(),
     }
 }
@@ -148,7 +179,11 @@ pub(super) fn check_replication(table: &Table, shards: usize) -> Result<()> {
     if shards == 1 || table.target.as_ref().is_none_or(|it| it.sharded_on().is_some() == is_sharded) {
         return Ok(());
     }
-    let [old, new] = if is_sharded { ["within each shard", "over all shards"] } else { ["over all shards", "within each shard"] };
+    let [old, new] = if is_sharded {
+        ["within each shard", "over all shards"]
+    } else {
+        ["over all shards", "within each shard"]
+    };
     Err(Refused(format!(
         "{0} is replicated {old} on the source, but {new} on the new cluster. Drop it there, and the import creates it. Or pass --skip {0}",
         table.name

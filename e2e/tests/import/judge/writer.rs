@@ -12,7 +12,8 @@ use tokio::task::JoinHandle;
 
 const BETWEEN_WRITES: Duration = Duration::from_millis(250);
 const KEYS: u64 = 40;
-const TABLES: [&str; 9] = ["events", "users", "names", "sessions", "carts", "metrics", "daily", "visitors", "by_user"];
+const TABLES: [&str; 9] =
+    ["events", "users", "names", "sessions", "carts", "metrics", "daily", "visitors", "by_user"];
 
 /// One insert for each table that no view fills. `turn` is the version, and must grow.
 pub fn inserts(turn: u64) -> [String; 7] {
@@ -85,7 +86,11 @@ impl Writer {
                     (write(&mut random, turn), random.random_range(0..side.servers.len()));
                 // These tables' inserts read their earlier rows, and only one replica of a shard has the ledger.
                 let first = side.firsts().into_iter().rfind(|first| *first <= server).unwrap_or(0);
-                let server = if statement.contains(" FINAL ") || statement.contains(" ledger ") { first } else { server };
+                let server = if statement.contains(" FINAL ") || statement.contains(" ledger ") {
+                    first
+                } else {
+                    server
+                };
                 // A write fails while its server is down. Whatever it left is a part of the source.
                 let _ = side.sql(server, &statement).await;
                 tokio::time::sleep(BETWEEN_WRITES).await;
