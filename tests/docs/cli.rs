@@ -28,7 +28,7 @@ fn every_command_has_its_section_with_options_and_exit_codes() {
         } else {
             ""
         };
-        for option in command.get_arguments().filter_map(|arg| arg.get_long()) {
+        for option in command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(|arg| arg.get_long()) {
             let named = |text: &str| text.contains(&format!("--{option}"));
             let known = named(text) || named(shared) || named(for_all) || option == "output";
             assert!(known, "{}: --{option} is not in docs/reference/cli.md", command.get_name());
