@@ -13,7 +13,7 @@ steps:
     tables: {events: {state: Copied, rows: 300, copiedPartitions: 3}}
   - run: import $db
     text: true
-    says: [while 2 table(s) are published]
+    says: [The writers would stop for about]
   - new_each: SELECT (SELECT count() FROM events), (SELECT count() FROM daily)
     gives: 0 0
   - run: import $db --finish --stop-writers $ask
