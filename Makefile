@@ -29,7 +29,7 @@ help:
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
 	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, actionlint, and generated files' \
 	  'make rules       which test proves which rule of the protocol and which case from the field' \
-	  'make crds        regenerate crds/, the copies in the chart, and docs/reference/api.md' \
+	  'make crds        regenerate crds/, the copies in the chart, and api.md, cli.md and grants.md in docs/reference/' \
 	  'make chart       regenerate config/ and what the chart renders in its tests' \
 	  'make tools       install what the demo needs, and no more'
 
@@ -137,7 +137,7 @@ rules:
 crds: examples/dbt/macros/publication.sql
 	@cargo run --locked -p publication-operator --bin publication-operator -- crds --out crds
 	@cargo run --locked -p publication-operator --bin publication-operator -- crds --out charts/publication-operator/crds
-	@UPDATE_CRDS=1 cargo test --locked -p publication-operator --test surface api::reference
+	@UPDATE_CRDS=1 cargo test --locked -p publication-operator --test surface is_generated_from
 
 # People copy examples/dbt, or download this one file, so a link would not do.
 examples/dbt/macros/publication.sql: examples/dbt-package/macros/publication.sql

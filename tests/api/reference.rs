@@ -1,11 +1,10 @@
 //! docs/reference/api.md is what the types of `src/api` promise, for people. `make crds` writes it anew.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+use crate::docs::generated::assert_page_is;
 use publication_operator::api;
 use serde_json::Value;
 use std::fmt::Write;
-use std::path::Path;
-use std::{env, fs};
 
 const HEAD: &str = "# API reference
 
@@ -135,11 +134,5 @@ fn page() -> String {
 
 #[test]
 fn the_reference_is_generated_from_the_types() {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/api.md");
-    let page = page();
-    if env::var_os("UPDATE_CRDS").is_some() {
-        fs::write(&file, &page).unwrap();
-    }
-    let found = fs::read_to_string(&file).unwrap_or_default();
-    assert!(found == page, "docs/reference/api.md differs from the types in src/api: run `make crds`");
+    assert_page_is("api.md", &page());
 }

@@ -73,7 +73,6 @@ fn help_names_the_program_as_it_is_typed() {
         let text = out(&help);
         assert!(text.contains(&format!("Usage: kubectl publication {name}")), "{text}");
         assert!(text.contains("Exit code: "), "{name} tells no exit code: {text}");
-        insta::assert_snapshot!(format!("help_{name}"), text);
         let own = out(&run(BINARY, &[&name, "--help"]));
         assert!(own.contains(&format!("Usage: publication-operator {name}")), "{own}");
     }

@@ -1,11 +1,10 @@
-//! `grants`: what it prints, and that whatever the repository tells or configures is the same.
+//! `grants`: what it prints. tests/docs/grants.rs keeps the manual the same.
 #![allow(clippy::panic, clippy::unwrap_used)]
 
 use publication_operator::api::PublicationCluster;
 use publication_operator::cli::grants::{Report, report, table};
 use publication_operator::cli::output::{Format, render};
 use serde_json::{Value, json};
-use std::path::Path;
 
 fn of(databases: &Value, user: &str) -> Report {
     let object: PublicationCluster = serde_json::from_value(json!({
@@ -43,20 +42,4 @@ fn every_line_is_a_comment_or_a_grant() {
     for line in text.lines().filter(|line| !line.is_empty()) {
         assert!(line.starts_with("-- ") || (line.starts_with("GRANT ") && line.ends_with(';')), "{line}");
     }
-}
-
-fn file(path: &str) -> String {
-    std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap()
-}
-
-// proves: B-4
-#[test]
-fn the_chart_s_page_grants_what_is_printed() {
-    let printed: Vec<String> =
-        of(&json!([{"name": "shop"}]), "publisher").statements.into_iter().map(|s| s.sql).collect();
-    let text = file("charts/publication-operator/README.md");
-    let block = text.split("```").find(|block| block.contains("\nGRANT ")).unwrap();
-    let grants = block.lines().filter(|line| line.starts_with("GRANT "));
-    let told: Vec<&str> = grants.map(|line| line.strip_suffix(';').unwrap()).collect();
-    assert_eq!(told, printed);
 }

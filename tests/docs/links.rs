@@ -1,4 +1,5 @@
 //! Every relative link in every Markdown file of the repository leads to a file that is there, and to a heading of it.
+//! So does every page of the manual that the code, the chart or a CRD names.
 #![allow(clippy::unwrap_used)]
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
@@ -80,4 +81,42 @@ fn every_relative_link_leads_to_a_file_and_its_heading() {
     }
     assert!(broken.is_empty(), "links that lead nowhere: {broken:#?}");
     assert!(seen > 100, "found only {seen} links");
+}
+
+/// Each `docs/….md` in a text, with its anchor, which may be empty.
+fn named_pages(text: &str) -> Vec<(&str, &str)> {
+    let ends_path = |c: char| !c.is_ascii_alphanumeric() && !"/._-#".contains(c);
+    let mut named = Vec::new();
+    for (start, _) in text.match_indices("docs/") {
+        let link = text[start..].split(ends_path).next().unwrap().trim_end_matches('.');
+        let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+        if file.ends_with(".md") {
+            named.push((file, anchor));
+        }
+    }
+    named
+}
+
+#[test]
+fn every_page_that_the_product_names_exists_with_its_heading() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut paths = Vec::from(["src", "protocol/src", "charts", "config", "crds"].map(|it| root.join(it)));
+    let (mut seen, mut broken) = (0, Vec::new());
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
+            continue;
+        }
+        let bytes = std::fs::read(&path).unwrap();
+        let source = String::from_utf8_lossy(&bytes);
+        for (file, anchor) in named_pages(&source) {
+            let found = std::fs::read_to_string(root.join(file));
+            if !found.is_ok_and(|text| anchor.is_empty() || page(&text).anchors.contains(anchor)) {
+                broken.push(format!("{}: {file} {anchor}", path.display()));
+            }
+            seen += 1;
+        }
+    }
+    assert!(broken.is_empty(), "pages or headings that do not exist: {broken:#?}");
+    assert!(seen > 50, "found only {seen} pages");
 }

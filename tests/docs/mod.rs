@@ -3,6 +3,8 @@
 mod causes;
 mod cli;
 mod errors;
+pub mod generated;
+mod grants;
 mod links;
 mod recovery;
 mod rules;
