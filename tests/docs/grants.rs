@@ -15,7 +15,7 @@ database `shop`, and the control database is `publication`. The operator's user 
 
 Every PublicationCluster needs the first section. Each later section shows what one field of the PublicationCluster,
 or one option of `grants`, adds. Keep the `SHOW` grants on `*.*`. With narrower ones, ClickHouse hides views and
-dictionaries from the operator and gives no error.
+dictionaries from the operator and gives no error. The field `membership` needs its grant only if it is `Follow`.
 ";
 
 /// The optional fields of a PublicationCluster that need grants, each with the options of `grants` that need the field.
