@@ -1,5 +1,5 @@
 # Makes shop.events match a SQL file. Run it at every deployment, after goose or golang-migrate has created the table.
-# It copies the table only if the definition differs, and needs no ClickHouse login (docs/guides/rebuild-manifests.md#from-a-migration-job).
+# It copies the table only if the definition differs, and needs no ClickHouse login (docs/guides/gitops.md#from-a-migration-job).
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: rebuild-events, namespace: shop}

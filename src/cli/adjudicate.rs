@@ -32,7 +32,7 @@ pub(crate) struct Args {
     at: At,
     #[command(flatten)]
     table: TableArgs,
-    /// The decision. All but Rebound need a table. See docs/operations/recovery.md for what each one requires.
+    /// The decision. All but Rebound need a table. See docs/operations/verdicts.md for what each one requires.
     #[arg(long, value_enum)]
     decision: Word,
     /// The fenced table name to clear (NameCleared only).

@@ -116,7 +116,7 @@ pub(super) enum Command {
     VerifyReceipt(receipt::VerifyArgs),
     /// Print a completion script for a shell.
     #[command(
-        after_help = "Exit code: 0 printed, 1 failed. See docs/reference/cli.md to set up `kubectl publication`."
+        after_help = "Exit code: 0 printed, 1 failed. See docs/reference/commands.md to set up `kubectl publication`."
     )]
     Completion(completion_args::Args),
     /// Drop the surplus copies of a table that has a TablePlacement, and wait until they are gone.

@@ -143,8 +143,8 @@ async fn runs(bed: &Bed) {
     ] {
         assert!(shown.contains(part), "{part:?} in {shown}");
     }
-    // What docs/reference/cli.md shows.
-    let page = std::fs::read_to_string(paths::root().join("docs/reference/cli.md")).unwrap();
+    // What docs/reference/output.md shows.
+    let page = std::fs::read_to_string(paths::root().join("docs/reference/output.md")).unwrap();
     let is_shown = |typed: &str, shown: &str| {
         assert!(page.contains(&format!("$ kubectl publication {typed}\n{shown}```\n")), "{shown}");
     };

@@ -65,7 +65,7 @@ pub(super) struct Args {
     /// Do not ask, because the writers have stopped already.
     #[arg(yes_option(), requires = "finish", help_heading = FINISH)]
     yes: bool,
-    /// Wait this long for the source's last rows, for a refresh, and for a replica that does not get on. It is also the longest pause that a source which changes too fast may need.
+    /// Wait this long for the source's last rows, for a refresh, and for a replica that makes no progress. If the source changes too fast to catch up, this is also the longest pause to accept.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m", help_heading = FINISH)]
     wait: Duration,
     /// Stop following the publications after this long, with exit code 2. They continue.

@@ -146,14 +146,8 @@ pub(super) fn pause<'a>(report: &Report, tables: impl IntoIterator<Item = &'a Ta
 fn changed<'a>(tables: impl IntoIterator<Item = &'a TableReport>) -> Option<String> {
     let mut slow = Vec::from_iter(tables.into_iter().filter(|it| it.seconds > 0.0));
     slow.sort_by(|a, b| b.seconds.total_cmp(&a.seconds));
-    let shown = |time: f64| seconds(Duration::from_secs_f64(time));
-    let each =
-        Vec::from_iter(slow.iter().take(SLOWEST_MAX).map(|it| format!("{} {}", it.table, shown(it.seconds))));
-    (!slow.is_empty()).then(|| {
-        format!(
-            "The changed partitions took {} ({}).",
-            shown(slow.iter().map(|it| it.seconds).sum()),
-            each.join(", ")
-        )
-    })
+    let shown =
+        |it: &&TableReport| format!("{} in {}", seconds(Duration::from_secs_f64(it.seconds)), it.table);
+    let each = Vec::from_iter(slow.iter().take(SLOWEST_MAX).map(shown));
+    (!slow.is_empty()).then(|| format!("The changed partitions took {}.", each.join(", ")))
 }

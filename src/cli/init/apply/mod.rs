@@ -112,7 +112,7 @@ async fn examine(setup: &Setup<'_>, home: &Home) -> Result<u8, Failure> {
         code = report.verdict.exit_code();
     } else {
         put(
-            "This machine does not reach every server, so run doctor in the operator's pod (docs/reference/cli.md).\n",
+            "This machine does not reach every server, so run doctor in the operator's pod (docs/reference/commands.md).\n",
         )?;
     }
     if !is_ready {
