@@ -389,15 +389,18 @@ impl<'a> Import<'a> {
         differing
     }
 
-    /// Drops the slice tables, and the working tables that were not published themselves.
+    /// Drops the slice tables, and the working tables that were not published themselves. An earlier run may have left one beside a live table.
     pub(crate) async fn clean_up(&self) -> Result<()> {
-        let working = Vec::from_iter(self.tables.iter().filter(|it| it.copy == names::working(&it.name)));
+        let unpublished = self.tables.iter().filter(|it| it.copy == names::working(&it.name));
         for mut report in
-            working.iter().map(|it| it.report.borrow_mut()).filter(|it| it.state != State::Published)
+            unpublished.map(|it| it.report.borrow_mut()).filter(|it| it.state != State::Published)
         {
             report.state = State::AlreadyThere;
         }
-        let names = working.iter().map(|it| &it.copy).chain(self.slice_tables());
+        let objects = self.shared.destination.endpoint.objects().await?;
+        let own = BTreeSet::from_iter(self.tables.iter().map(|it| names::working(&it.name)));
+        let working = objects.everywhere().map(|it| &it.name).filter(|it| own.contains(*it));
+        let names = BTreeSet::from_iter(working.chain(self.slice_tables()));
         each_statement(names, async |name| self.shared.destination.drop_table(name).await).await.map(drop)
     }
 

@@ -32,7 +32,7 @@ impl Side {
             let begin = String::from_iter(statement.chars().take(300));
             answer = self.servers[server].sql_with(statement, &settings).await.context(begin)?;
         }
-        Ok(answer.trim_end().to_owned())
+        Ok(answer.trim_end_matches('\n').to_owned())
     }
 
     pub async fn everywhere(&self, statements: &str) -> Result<()> {
