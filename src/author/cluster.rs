@@ -62,13 +62,12 @@ impl Cluster {
         own: u64,
         limits: settings::Limits,
     ) -> Result<Self> {
-        let first = session.first_settings();
         let mut cluster = Self {
             session,
             name: replicas.first().map(|it| it.cluster.clone()),
             servers: Vec::new(),
             silent: Vec::from_iter(replicas.iter().copied().cloned()),
-            settings: first.clone(),
+            settings: settings::FIRST.to_owned(),
             policies: None,
         };
         let facts = format!(
@@ -95,7 +94,8 @@ impl Cluster {
                 is_own: *id == own,
             };
             if let Some(name) = &cluster.name {
-                let place = places.get(id).and_then(|rows| rows.first());
+                // A server that has gone since its first answer stays silent.
+                let Some(place) = places.get(id).map(|rows| rows.first()) else { continue };
                 let at = cluster
                     .silent
                     .iter()
@@ -111,11 +111,8 @@ impl Cluster {
             cluster.servers.push(server);
         }
         cluster.servers.sort_by_key(|server| replicas.iter().position(|it| it.address == server.address));
-        cluster.settings = settings::clause(
-            &first,
-            |name| facts.values().flatten().all(|it| it.settings.contains(name)),
-            limits,
-        );
+        cluster.settings =
+            settings::clause(|name| facts.values().flatten().all(|it| it.settings.contains(name)), limits);
         cluster.policies = cluster.ask(POLICIES).await.ok();
         Ok(cluster)
     }

@@ -2,7 +2,7 @@
 //! load balancer each may reach another server.
 
 use super::client::{Body, Client, Login, parsed, text};
-use super::settings::{AS_JSON, FIRST, PLAIN_AGGREGATES, all_or_nothing};
+use super::settings::{AS_JSON, PLAIN_AGGREGATES, all_or_nothing};
 use super::{Answer, Error, Exception, Result};
 use crate::clickhouse::transport::settings::{CANARY, PLAIN_ANSWERS};
 use parking_lot::Mutex;
@@ -94,12 +94,6 @@ impl Session {
     pub(super) fn without_settings(mut self, unknown: Vec<String>) -> Self {
         self.client.unknown_settings = unknown;
         self
-    }
-
-    /// Gives [`FIRST`] as the server knows it.
-    pub(super) fn first_settings(&self) -> String {
-        let is_known = |pin: &&str| self.client.unknown_settings.iter().all(|name| !pin.starts_with(name));
-        Vec::from_iter(FIRST.split(", ").filter(is_known)).join(", ")
     }
 
     /// Whether a load lost its connection after a silence. Later loads keep theirs busy.

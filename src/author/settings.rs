@@ -26,9 +26,8 @@ pub(super) const AS_JSON: &[(&str, &str)] = &[
 pub(crate) const PLAIN_AGGREGATES: &[(&str, &str)] =
     &[("aggregate_functions_null_for_empty", "0"), ("empty_result_for_aggregation_by_empty_set", "0")];
 
-/// A source of `import` or `diff` may be too old for these settings of [`WHOLE`], [`THROWING`] and [`FIRST`].
-pub(super) const RECENT: [&str; 3] =
-    ["use_query_cache", "http_write_exception_in_output_format", "timeout_overflow_mode_leaf"];
+/// A source of `import` or `diff` may be too old for these settings of [`WHOLE`] and [`THROWING`].
+pub(super) const RECENT: [&str; 2] = ["http_write_exception_in_output_format", "timeout_overflow_mode_leaf"];
 
 /// These are enough to read system tables.
 pub(crate) const FIRST: &str = "limit = 0, offset = 0, additional_table_filters = {}, additional_result_filter = '', \
@@ -139,11 +138,11 @@ pub(crate) struct Limits {
 }
 
 /// A server refuses a setting that it does not know.
-pub(super) fn clause(first: &str, is_known: impl Fn(&str) -> bool, limits: Limits) -> String {
+pub(super) fn clause(is_known: impl Fn(&str) -> bool, limits: Limits) -> String {
     let known = all().filter(|(name, _)| is_known(name)).map(|(name, value)| format!(", {name} = {value}"));
     let threads = limits.threads.map(|count| format!(", max_threads = {count}, max_final_threads = {count}"));
     let speed = limits.bytes_per_second.map(|bytes| {
         format!(", max_execution_speed_bytes = {bytes}, timeout_before_checking_execution_speed = 0")
     });
-    format!("{first}{}", String::from_iter(known.chain(threads).chain(speed)))
+    format!("{FIRST}{}", String::from_iter(known.chain(threads).chain(speed)))
 }

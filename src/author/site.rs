@@ -5,7 +5,7 @@ use super::Result;
 use super::Session;
 use super::cluster::{Cluster, SERVER};
 use super::policies::hides_tables;
-use super::settings::{Limits, RECENT};
+use super::settings::{FIRST, Limits, RECENT};
 use super::topology::{Replica, choose};
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
@@ -53,9 +53,8 @@ impl Site {
     pub(crate) async fn connect(session: Session, reach: Reach) -> Result<Self> {
         let unknown = unknown_settings(&session).await?;
         let session = session.without_settings(unknown);
-        let first = session.first_settings();
         let login = format!(
-            "SELECT {SERVER} AS server, version() AS version, toUInt32(now()) AS now_seconds, enabledRoles() AS roles SETTINGS {first}"
+            "SELECT {SERVER} AS server, version() AS version, toUInt32(now()) AS now_seconds, enabledRoles() AS roles SETTINGS {FIRST}"
         );
         let login = match session.rows::<Login>(&login, &[]).await {
             Ok(mut rows) => {
@@ -76,7 +75,7 @@ impl Site {
             let sql = format!(
                 "SELECT cluster, shard_num AS shard, replica_num AS replica, concat(host_name, ':', toString(port)) AS address, \
                  toBool(is_local) AS is_local, toBool(database_shard_name != '') AS of_database FROM system.clusters \
-                 ORDER BY cluster, shard, replica SETTINGS {first}"
+                 ORDER BY cluster, shard, replica SETTINGS {FIRST}"
             );
             let unlisted = |error: Error| {
                 error.within("cannot tell whether there are other shards, which --local would ignore")
@@ -185,9 +184,8 @@ impl Site {
             all: u64,
         }
         let sql = format!(
-            "SELECT sum(read_rows) AS read, sum(total_rows_approx) AS all FROM system.processes WHERE startsWith(query_id, {}) SETTINGS {}",
-            literal(&self.tag),
-            self.session.first_settings()
+            "SELECT sum(read_rows) AS read, sum(total_rows_approx) AS all FROM system.processes WHERE startsWith(query_id, {}) SETTINGS {FIRST}",
+            literal(&self.tag)
         );
         self.session.rows::<Progress>(&sql, &[]).await.ok()?.pop().map(|it| (it.read, it.all))
     }
@@ -199,14 +197,20 @@ async fn unknown_settings(session: &Session) -> Result<Vec<String>> {
     let each = RECENT.map(|name| {
         format!(", if(isNull((SELECT name FROM system.settings WHERE name = '{name}')), ' {name}', '')")
     });
-    let select = format!("SELECT concat(version(){})", each.concat());
-    let answer = lines(session, &select).await?;
-    let mut words = answer.iter().take(1).flat_map(|line| line.split(' '));
-    match words.next() {
-        Some(version) if numbers(version)[..] < OLDEST[..] => Err(Refused(format!(
+    let select = format!("SELECT concat(version(){}) SETTINGS use_query_cache = 0", each.concat());
+    let too_old = |version: &str| {
+        Refused(format!(
             "{} is ClickHouse {version}, which lacks functions that a comparison needs. Upgrade it to 23.8 or later",
             session.label()
-        ))),
+        ))
+    };
+    let answer = match lines(session, &select).await {
+        Err(Refused(why)) if why.contains("UNKNOWN_SETTING") => return Err(too_old("23.1 or older")),
+        answer => answer?,
+    };
+    let mut words = answer.iter().take(1).flat_map(|line| line.split(' '));
+    match words.next() {
+        Some(version) if numbers(version)[..] < OLDEST[..] => Err(too_old(version)),
         _ => Ok(words.map(str::to_owned).collect()),
     }
 }

@@ -38,7 +38,7 @@ struct Queue {
 }
 
 impl Endpoint {
-    /// Waits until these servers have fetched all that the tables have now. Says which has not, if none has got on within the limit.
+    /// Waits until these servers have fetched all that the tables have now. Says which has not, if none has made progress within the limit.
     pub(super) async fn fetched(
         &self,
         servers: &Cluster,
@@ -79,7 +79,7 @@ impl Endpoint {
                     let cause =
                         if cause.is_empty() { "system.replication_queue there says why" } else { &cause };
                     return Ok(Some(format!(
-                        "{host} has not fetched all rows of {table}, and has not got on for {} s: {cause}",
+                        "{host} has not fetched all rows of {table}, and has made no progress for {} s: {cause}",
                         wait.elapsed().saturating_sub(progress).as_secs()
                     )));
                 }

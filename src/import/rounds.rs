@@ -18,8 +18,8 @@ const LONG_ROUNDS_MAX: usize = 3;
 /// The source rests for this long between two rounds, while the writers are being stopped.
 const REST: Duration = Duration::from_secs(2);
 /// What follows the last copy takes about this many seconds, and so many more for each table.
-const PUBLISHING_SECONDS: f64 = 2.5;
-const SECONDS_PER_TABLE: f64 = 0.2;
+const PUBLISHING_SECONDS: f64 = 1.5;
+const SECONDS_PER_TABLE: f64 = 0.35;
 
 /// A partition that is worth slices, as of the last pass.
 struct Large<'a, 'p> {

@@ -15,6 +15,7 @@ use tokio::process::Command;
 use crate::bed::{self, DATABASE, SPACE};
 use crate::figures::{Figure, ms};
 use crate::idle::memory;
+use crate::rebuild::cost::{self, CPU_MS};
 
 const DAYS: u64 = 30;
 const COLUMNS: &str = "(id UInt64, user_id UInt32, at DateTime, cents UInt32)";
@@ -89,6 +90,7 @@ pub async fn small_tables() -> Result<Vec<Figure>> {
     let run = sides
         .import(&["--finish", "--stop-writers", ASK], async || long(old, &last_row).await.map(drop))
         .await?;
+    print_costliest(&sides.env, run.pause).await?;
     sides.require_equal("merge('^small_')", "merge('^small_')").await?;
     let name = format!("import of {tables} small tables");
     Ok(vec![
@@ -97,6 +99,20 @@ pub async fn small_tables() -> Result<Vec<Figure>> {
         Figure::new(format!("{name}: estimate of that"), "ms", run.estimate_ms()),
         Figure::new(format!("{name}: command's peak memory"), "MiB", run.peak_mib).goal(COMMAND_MIB_MAX),
     ])
+}
+
+/// Prints the queries on which the first new server has spent most time in a pause that has just ended.
+async fn print_costliest(env: &Environment, pause: Duration) -> Result<()> {
+    env.cluster.member(0)?.flush_query_log().await?;
+    let costliest = format!(
+        "WITH replaceRegexpAll(normalizeQuery(query), 'small_\\\\w+', 'T') AS text \
+         SELECT count(), sum(query_duration_ms), round(sum({CPU_MS})) AS cpu, sum(ProfileEvents['ZooKeeperTransactions']), user, \
+         any(left(text, 200)) FROM system.query_log WHERE type = 'QueryFinish' AND event_time >= now() - {} \
+         GROUP BY user, left(text, 100) ORDER BY cpu DESC LIMIT 20",
+        pause.as_secs() + 1
+    );
+    println!("queries\tms\tCPU ms\tKeeper requests\tuser\n{}", env.cluster.sql(0, &costliest).await?);
+    Ok(())
 }
 
 /// The source is dropped first, because its data is in the environment's directory.
@@ -124,7 +140,9 @@ impl Run {
 
 impl Sides {
     pub async fn start(replicas: usize) -> Result<Self> {
-        let env = bed::start("import", replicas, false).await?;
+        let mut env = bed::servers("import", vec![replicas]).await?;
+        cost::enable_logs(&mut env).await?;
+        let env = bed::with_operator(env, false).await?;
         env.cluster.create_database(DATABASE).await?;
         bed::as_after_init(&env).await?;
         let spec = ClusterSpec::alone(&env.work.subdir("source")?)?;

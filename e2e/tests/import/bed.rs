@@ -92,10 +92,16 @@ impl Bed {
 impl NewCluster {
     /// Adds the second shard to the cluster, and runs `init` again.
     pub async fn grow(&mut self) -> Result<()> {
+        self.spec["access"][0]["databases"] = json!([{"name": "shop"}]);
+        // On loopback each server has another port, so no `memberUrl` fits both.
+        let endpoint = |it: &Member| json!({"endpoint": format!("http://{}", it.http())});
+        self.spec["members"] = self.env.cluster.members.iter().map(endpoint).collect();
+        self.spec["discovery"] = Value::Null;
         self.env.cluster.list_all_but(&[]).await?;
-        let mut access = self.spec["access"].clone();
-        access[0]["databases"] = json!([{"name": "shop"}]);
-        self.amend(&json!({"access": access})).await?;
+        self.env
+            .control_plane
+            .merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &json!({"spec": self.spec}))
+            .await?;
         init(&self.env, true).await?;
         self.open_every_database().await
     }

@@ -45,7 +45,10 @@ impl Side {
     /// Waits until every replica has fetched what the others have.
     pub async fn sync(&self) -> Result<()> {
         for (at, server) in self.servers.iter().enumerate() {
-            for table in server.rows(&self.about("SELECT table FROM system.replicas")).await?.concat() {
+            // The operator may drop an old table at any time.
+            let tables =
+                self.about("SELECT table FROM system.replicas") + " AND position(table, '__retired_') = 0";
+            for table in server.rows(&tables).await?.concat() {
                 self.sql(at, &format!("SYSTEM SYNC REPLICA {} LIGHTWEIGHT", quoted(&table))).await?;
             }
         }

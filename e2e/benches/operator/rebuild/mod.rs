@@ -2,7 +2,7 @@
 
 pub mod backfill;
 pub mod busy;
-mod cost;
+pub mod cost;
 pub mod diff;
 mod estimates;
 pub mod held;
