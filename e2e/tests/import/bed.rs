@@ -2,7 +2,7 @@
 
 use crate::source::{Certificates, GRAPHITE, Origin, Source};
 use futures::future::try_join_all;
-use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Member, PUBLISHER};
+use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Member};
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition, merge};
@@ -108,7 +108,7 @@ impl NewCluster {
 
     /// Extends what `init` has set up for `shop` to the cases' databases, whose names begin with that word.
     async fn open_every_database(&mut self) -> Result<()> {
-        let grants = self.env.cluster.rows(0, &format!("SHOW GRANTS FOR {PUBLISHER}")).await?.concat();
+        let grants = self.env.cluster.rows(0, "SHOW GRANTS FOR ALL").await?.concat();
         let ClickHouseCluster { spec, members, .. } = &self.env.cluster;
         for grant in grants.iter().filter(|grant| grant.contains(" ON shop.* ")) {
             for member in members.iter().filter(|it| !spec.unlisted.contains(&it.index)) {
