@@ -35,8 +35,8 @@ impl Environment for System {
         // `rand::random` draws from a generator that is seeded and reseeded by the operating system; tokens must not
         // depend on it, so the bytes come from the operating system itself.
         let mut bytes = [0; 32];
-        let mut source = rand::rngs::OsRng;
-        if rand::TryRngCore::try_fill_bytes(&mut source, &mut bytes).is_err() {
+        let mut source = rand::rngs::SysRng;
+        if rand::TryRng::try_fill_bytes(&mut source, &mut bytes).is_err() {
             // Without randomness no token is unique: better no operator than a weak one.
             std::process::abort();
         }

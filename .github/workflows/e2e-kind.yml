@@ -11,7 +11,7 @@ on:
 permissions:
   contents: read
 env:
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 jobs:
   e2e-kind:
     runs-on: ubuntu-24.04

@@ -14,7 +14,7 @@ use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::identity::{CorrelationToken, FenceToken, RootId, ServerUuid, TableUuid};
 use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::evidence::queue_digest;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;

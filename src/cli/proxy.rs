@@ -27,7 +27,7 @@ fn chosen(own: Option<String>, all: Option<String>, none: Option<String>, server
     }
     let all = all?;
     let url = if all.contains("://") { all } else { format!("http://{all}") };
-    let matcher = Matcher::builder().https(url.clone()).no(none.unwrap_or_default()).build();
+    let matcher = Matcher::builder().https(url.clone()).no(none.unwrap_or_default()).build_lossy();
     matcher.intercept(server)?;
     url.parse().ok()
 }

@@ -15,7 +15,7 @@ use publication_protocol::driver::ports::ControlTable;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::record::{RawRow, VersionedRow};
 use publication_protocol::types::identity::ServerUuid;
-use rand::TryRngCore as _;
+use rand::TryRng as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -132,7 +132,7 @@ fn outcome(mutation: &Mutation, answer: Answer) -> MutationOutcome {
 
 fn query_id() -> Option<String> {
     let mut bytes = [0_u8; 16];
-    rand::rngs::OsRng.try_fill_bytes(&mut bytes).ok()?;
+    rand::rngs::SysRng.try_fill_bytes(&mut bytes).ok()?;
     Some(format!("chpub1-cas-{:032x}", u128::from_be_bytes(bytes)))
 }
 

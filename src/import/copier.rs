@@ -302,7 +302,7 @@ impl<'a> Copier<'a> {
         match self.compare(id, unit, &source).await? {
             Comparison::Equal => {}
             Comparison::EqualExcept { columns } if columns.is_empty() || !may_have_swapped => {
-                self.note_inexact(columns)
+                self.note_inexact(columns);
             }
             _ if !is_second => return Ok(Verdict::Different(None)),
             _ => match self.explain(id, unit, if self.shared.with_values { SHOWN_ROWS } else { 0 }).await? {

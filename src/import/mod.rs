@@ -52,7 +52,7 @@ use source::Source;
 use std::cell::{Cell, Ref};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use table::{Shared, Table};
+use table::{ShardCopy, Shared, Table};
 
 type Result<T> = std::result::Result<T, Error>;
 
@@ -230,7 +230,7 @@ impl<'a> Import<'a> {
 
     async fn fetched(&self, servers: &Cluster) -> Result<()> {
         let copies = self.tables.iter().flat_map(|table| {
-            let slices = table.copies.iter().flat_map(|it| it.slice_tables());
+            let slices = table.copies.iter().flat_map(ShardCopy::slice_tables);
             table.batches.iter().map(|batch| &batch.candidate).chain([&table.copy]).chain(slices)
         });
         let behind = self.shared.destination.endpoint.fetched(servers, copies, self.shared.patience).await?;
@@ -273,7 +273,7 @@ impl<'a> Import<'a> {
     }
 
     fn slice_tables(&self) -> impl Iterator<Item = &String> {
-        self.tables.iter().flat_map(|it| &it.copies).flat_map(|it| it.slice_tables())
+        self.tables.iter().flat_map(|it| &it.copies).flat_map(ShardCopy::slice_tables)
     }
 
     /// Makes candidates of each working table, unless neither it nor its target has rows.

@@ -106,7 +106,9 @@ fn each_risk_is_explained_offline_and_in_the_help() {
     let of_rebuild = offered(Called::Operator.command().find_subcommand("rebuild").unwrap());
     let crd: serde_yaml::Value = serde_yaml::from_str(include_str!("../../crds/tablerebuilds.yaml")).unwrap();
     let spec = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
-    let names = serde_yaml::to_value(Vec::from_iter(of_rebuild.iter().map(|it| it.get_name()))).unwrap();
+    let names =
+        serde_yaml::to_value(Vec::from_iter(of_rebuild.iter().map(clap::builder::PossibleValue::get_name)))
+            .unwrap();
     assert_eq!(names, spec["properties"]["accept"]["items"]["enum"]);
 }
 

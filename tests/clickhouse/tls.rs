@@ -42,6 +42,10 @@ impl Authorities {
 
     fn acceptor(&self, name: &str, clients: Option<&Authorities>) -> tokio_rustls::TlsAcceptor {
         let (certificate, key) = self.issue(name);
+        #[expect(
+            deprecated,
+            reason = "ring has no post-quantum key exchange, but builds far sooner than aws-lc"
+        )]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
@@ -111,6 +115,7 @@ async fn self_signed(until: i32) -> (Vec<u8>, Server) {
     params.not_after = rcgen::date_time_ymd(until, 1, 1);
     let certificate = params.self_signed(&key).unwrap();
     let key = rustls_pki_types::PrivateKeyDer::try_from(key.serialize_der()).unwrap();
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange, but builds far sooner than aws-lc")]
     let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()

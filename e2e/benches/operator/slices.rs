@@ -62,9 +62,11 @@ async fn one_table(engine: &str, rows: u64) -> Result<Vec<Figure>> {
     let (next, is_stopped) = (Cell::new(rows), Mutex::new(false));
     let write = async {
         loop {
-            if let false = *is_stopped.lock().await {
+            let stopped = is_stopped.lock().await;
+            if !*stopped {
                 insert(next.replace(next.get() + INSERTED_ROWS), INSERTED_ROWS).await?;
             }
+            drop(stopped);
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     };

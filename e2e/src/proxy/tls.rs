@@ -42,6 +42,10 @@ impl Tls {
         let (server, server_key) = sign("127.0.0.1", ExtendedKeyUsagePurpose::ServerAuth)?;
         let (client, client_key) = sign("publisher", ExtendedKeyUsagePurpose::ClientAuth)?;
 
+        #[expect(
+            deprecated,
+            reason = "ring has no post-quantum key exchange, but builds far sooner than aws-lc"
+        )]
         let provider = Arc::new(crypto::ring::default_provider());
         let config = ServerConfig::builder_with_provider(Arc::clone(&provider));
         let config = config.with_safe_default_protocol_versions().context("TLS versions")?;

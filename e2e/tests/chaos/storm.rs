@@ -6,7 +6,7 @@ use publication_e2e::membership::Discovered;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Rule};
 use publication_e2e::{Environment, Result};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use std::time::Duration;
 

@@ -6,7 +6,7 @@ use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{self, Publication};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Result};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use serde_json::{Value, json};
 use std::time::Duration;

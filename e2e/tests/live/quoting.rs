@@ -10,7 +10,7 @@ use publication_protocol::sql::parse::{Ddl, Statement, TableName, parse_statemen
 use publication_protocol::sql::quoting::{identifier, literal};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 
 const NAMES: usize = 6_000;

@@ -84,8 +84,7 @@ fn begin(engine: &mut Engine, state: &mut State, at: usize) -> Done {
     let memory = Memory {
         seen: after_cleanup_pause(engine, state)?.or(worker.seen.map(|version| (version, early))),
         stale_since: worker.stale.then_some(early),
-        trouble_since: None,
-        attempt: 0,
+        ..Memory::default()
     };
     let tick = tick(engine, state, at, false);
     let (driver, call) = engine.begin(intent, memory, worker.retries, tick)?;

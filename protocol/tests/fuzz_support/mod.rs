@@ -7,7 +7,7 @@ pub use texts::{record_row, render, rows_of};
 use crate::support::build::render as statement_text;
 use publication_protocol::observation::queue::QueueRow;
 use publication_protocol::sql::parse::Statement;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use std::path::PathBuf;

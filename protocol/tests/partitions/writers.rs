@@ -31,7 +31,7 @@ use publication_protocol::sql::local::Local;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::types::phase::Phase;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};

@@ -8,7 +8,7 @@ use futures::task::noop_waker;
 use publication_protocol::driver::placement::{Outcome, Remembered, State};
 use publication_protocol::placement::Goal;
 use publication_protocol::sql::local::Local;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
 use std::pin::Pin;

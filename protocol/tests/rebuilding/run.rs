@@ -18,7 +18,7 @@ use publication_protocol::record::rebuild::{Ending, Rebuild, Stage};
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::{Ddl, Statement};
 use publication_protocol::types::risk::Risk;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -310,8 +310,8 @@ impl Run {
                 let sent = servers.clients.send_queued(world, &mut servers.tables, at, u64::MAX);
                 sent.map_err(|code| format!("{ending}, and a queued insert gets error {code}"))?;
             }
-            for at in 0..task.servers() {
-                if world.replicas[at].tables[TARGET] != table {
+            for (at, replica) in world.replicas.iter().enumerate().take(task.servers()) {
+                if replica.tables[TARGET] != table {
                     return Err(format!("{ending}, and server {at} serves the other table"));
                 }
                 while servers.tables.replica_mut(table, at).work() {}

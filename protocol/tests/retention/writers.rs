@@ -23,7 +23,7 @@ use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::record::Retention;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::phase::Phase;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::pin::pin;

@@ -13,7 +13,7 @@ use publication_protocol::sql::parse::Ddl;
 use publication_protocol::types::identity::{Names, target_key};
 use publication_protocol::types::limits::Deadlines;
 use publication_protocol::types::phase::Phase;
-use rand::Rng;
+use rand::RngExt;
 
 /// Short, so that waits cost few passes: the visibility wait is 46 s.
 pub const DEADLINES: Deadlines = Deadlines { statement_timeout_ms: 1_000 };

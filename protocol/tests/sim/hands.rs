@@ -11,7 +11,7 @@ use publication_protocol::strategy::exchange::classify::Classification;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::{Random, RootId};
 use publication_protocol::types::rule::Rule;
-use rand::Rng;
+use rand::RngExt;
 use std::cell::Cell;
 use std::rc::Rc;
 

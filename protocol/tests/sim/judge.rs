@@ -11,7 +11,7 @@ use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::identity::{Action, RETIRED_INFIX};
 use publication_protocol::types::limits::DISPATCH_PERMIT_MS_MAX;
 use publication_protocol::types::phase::Phase;
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -1,6 +1,6 @@
 //! How much of what goes wrong in one run: drawn from its seed, so that runs differ in kind and not only in luck.
 
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 /// Chances in a thousand: at a port call unless said otherwise.

@@ -14,7 +14,7 @@ use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::{Decision, Verdict};
-use rand::Rng;
+use rand::RngExt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 

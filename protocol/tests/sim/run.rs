@@ -6,7 +6,7 @@ use crate::sim::mix::{Mix, chance};
 use crate::sim::people::Person;
 use crate::support::world::{Execution, World};
 use publication_protocol::sql::parse::Ddl;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 

@@ -20,7 +20,7 @@ impl Drop for Line {
 /// Runs until it is dropped. Without a terminal it asks nothing and prints nothing.
 pub(in crate::cli) async fn redraw(every_ms: u64, text: impl AsyncFn(&Wait) -> String) -> Infallible {
     if !std::io::stderr().is_terminal() {
-        return std::future::pending().await;
+        std::future::pending::<()>().await;
     }
     let (_line, mut wait) = (Line, Wait::every_ms(every_ms));
     loop {

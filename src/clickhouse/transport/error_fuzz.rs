@@ -5,7 +5,7 @@ use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
 use publication_protocol::record::RawRow;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::path::{Path, PathBuf};
 
 const EXECUTIONS_BY_DEFAULT: u64 = 20_000;

@@ -57,6 +57,7 @@ pub enum TlsError {
 
 /// Builds the client's configuration.
 pub(crate) fn client_config(material: &TlsMaterial) -> Result<ClientConfig, TlsError> {
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange, but builds far sooner than aws-lc")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let listed = material.ca_pem.as_deref().map(|pem| certificates(pem).ok_or(TlsError::Ca)).transpose()?;
     let roots = Arc::new(roots(listed.as_deref())?);

@@ -1,6 +1,6 @@
 //! Seeded tables, profiles and queries. It knows nothing of how `publish` treats them.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 
@@ -154,14 +154,14 @@ pub fn generate(random: &mut StdRng) -> Generated {
         .map(|(name, value)| (name.to_owned(), value))
         .to_vec();
     let mut lossy = None;
-    for (at, (data_type, fitting, unfit)) in TYPES.choose_multiple(random, 4).enumerate() {
+    for (at, (data_type, fitting, unfit)) in TYPES.sample(random, 4).enumerate() {
         let name = format!("`c {at}`");
         let unfit = unfit.choose(random).filter(|_| lossy.is_none() && random.random_bool(0.06));
         lossy = lossy.or(unfit.map(|_| name.clone()));
         elements.push(format!("{name} {data_type}"));
         values.push((name, *unfit.or(fitting.choose(random)).unwrap()));
     }
-    elements.extend(ELEMENTS.choose_multiple(random, 3).map(|element| (*element).to_owned()));
+    elements.extend(ELEMENTS.sample(random, 3).map(|element| (*element).to_owned()));
     let tail = *TAILS.choose(random).unwrap();
     let path = if tail.contains("key_hex") || random.random() { "{uuid}" } else { "NAME" };
     let engine = ["", "Replacing"].choose(random).unwrap();
@@ -188,7 +188,7 @@ pub fn generate(random: &mut StdRng) -> Generated {
             "{select} source LEFT JOIN (SELECT 5 AS five) AS other ON n = toUInt64(five) SETTINGS final = 1"
         ),
     };
-    let mut profile: Settings = PROFILES[1..].choose_multiple(random, 2).copied().collect();
+    let mut profile: Settings = PROFILES[1..].sample(random, 2).copied().collect();
     profile.extend(random.random::<bool>().then_some(PROFILES[0]));
     let ending = ["", ";", "; -- done\n", " FORMAT CSV"].choose(random).unwrap();
     Generated {

@@ -17,7 +17,7 @@ use publication_e2e::proxy::{Fault, StatementKind};
 use publication_e2e::{Error, Result};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -11,7 +11,7 @@ use publication_e2e::Result;
 use publication_e2e::error::Context;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rows::{Difference, Row};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ const CONDITIONS: [Condition; 3] = [
 pub async fn play(db: Database, seed: u64) -> Result<()> {
     let mut rng = StdRng::seed_from_u64(seed);
     let count = rng.random_range(1..=6);
-    let kinds = Vec::from_iter(KINDS.choose_multiple(&mut rng, count));
+    let kinds = Vec::from_iter(KINDS.sample(&mut rng, count));
     let engine = Engine::draw(&mut rng, db.version);
     let other = if rng.random_bool(0.6) { engine } else { Engine::draw(&mut rng, db.version) };
     let tables = [Table::draw(&mut rng, 0, engine, &kinds), Table::draw(&mut rng, 1, other, &kinds)];

@@ -1,7 +1,7 @@
 //! The rows that FINAL must give on each side, and how they differ.
 
 use crate::types::Kind;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use std::collections::{BTreeMap, BTreeSet};

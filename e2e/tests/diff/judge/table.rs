@@ -5,7 +5,7 @@ use crate::database::Database;
 use crate::expected::require;
 use crate::types::Kind;
 use publication_e2e::Result;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 

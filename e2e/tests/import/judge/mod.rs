@@ -11,7 +11,7 @@ use publication_e2e::error::Context;
 use publication_e2e::proxy::{Fault, Rule};
 use publication_e2e::{Error, Result, paths};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -4,7 +4,7 @@ use crate::side::Side;
 use publication_e2e::Result;
 use publication_e2e::error::Context;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

@@ -7,7 +7,7 @@ use Moment::*;
 use publication_e2e::cluster::Lane;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -60,7 +60,7 @@ impl Scenario {
             sabotage(seed, &tables, random).filter(|_| build == Build::Test && tables.has_compared_source());
         let count = random.random_range(2..=4);
         let moments = [BeforeTheStart, BeforeAChunk, AfterAChunk, Suspended, CaughtUp, BeforeThePause];
-        let mut moments = Vec::from_iter(moments.choose_multiple(random, count).copied());
+        let mut moments = Vec::from_iter(moments.sample(random, count).copied());
         // Most chores have the rows copied again, which would repair an earlier sabotage by chance.
         moments.retain(|moment| sabotage.is_none_or(|it| *moment <= it.from));
         moments.sort();

@@ -3,7 +3,7 @@
 use crate::rebuild::trial::{Table, Trial};
 use Engine::*;
 use publication_e2e::Result;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

@@ -1,7 +1,7 @@
 //! One or two generated changes of a definition, with the spec that they need.
 
 use super::definition::{Column, Definition, Engine, NULL, Partition, Row, number};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! A generated table of usage per account and day, and its SQL.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use std::collections::BTreeMap;

@@ -47,7 +47,7 @@ impl Filter {
             _ => {}
         }
         let column = *columns.choose(random).unwrap();
-        let rows = history.inserted.choose_multiple(random, 3);
+        let rows = history.inserted.sample(random, 3);
         Self { column, excluded: rows.map(|row| row[column].replace(NULL, "")).collect(), form }
     }
 

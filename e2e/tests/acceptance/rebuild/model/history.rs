@@ -2,7 +2,7 @@
 
 use super::definition::{Definition, EXPIRED_DAY, Engine, NULL, Row, number};
 use super::merge::visible;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

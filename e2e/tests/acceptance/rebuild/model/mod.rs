@@ -21,7 +21,7 @@ use publication_e2e::error::Context;
 use publication_e2e::proxy::{Fault, FaultProxy, Rule, StatementKind};
 use publication_e2e::{Error, Result};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
 const QUICK: &str = "1..4";
