@@ -33,7 +33,7 @@ pub async fn from_kafka(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
     let broker = Kafka::start(&s.env.work.subdir(&s.database)?).await?;
     // The build of 24.8 that the tests use consumes nothing.
-    let address = Some(broker.address.as_str()).filter(|_| s.lane != Lane::V24_8);
+    let address = (s.lane != Lane::V24_8).then_some(broker.address.as_str());
     play_selected(s, [(FLOWS.name, &FLOWS)], async |trial, schema| play(trial, schema, address).await).await
 }
 

@@ -47,7 +47,7 @@ impl Change {
         loop {
             let mut change = Self { old: old.clone(), new: old.clone(), spec: json!({}) };
             let count = random.random_range(1..=2);
-            for edit in EDITS.choose_multiple_weighted(random, count, |edit| edit.weight).unwrap() {
+            for edit in EDITS.sample_weighted(random, count, |edit| edit.weight).unwrap() {
                 (edit.apply)(&mut change, random);
             }
             if change.new.to_string() == old.to_string() && change.spec == json!({}) {
