@@ -110,7 +110,7 @@ impl NewCluster {
     async fn open_every_database(&mut self) -> Result<()> {
         let grants = self.env.cluster.rows(0, "SHOW GRANTS FOR ALL").await?.concat();
         let ClickHouseCluster { spec, members, .. } = &self.env.cluster;
-        for grant in grants.iter().filter(|grant| grant.contains(" ON shop.* ")) {
+        for grant in grants.iter().filter(|grant| grant.contains(" ON shop")) {
             for member in members.iter().filter(|it| !spec.unlisted.contains(&it.index)) {
                 member.sql(&grant.replace(" ON shop.* ", " ON shop*.* ")).await?;
             }
