@@ -1,7 +1,7 @@
 // The Altinity operator, for tools/pods/altinity.py. It has a module of its own because it needs older Kubernetes libraries.
 module altinity
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/altinity/clickhouse-operator/cmd/operator
 

@@ -1,7 +1,7 @@
 // kind, for `make kind-up` and `make e2e-kind`. It has a module of its own so that building it downloads nothing of Kubernetes.
 module kind
 
-go 1.26.0
+go 1.27.0
 
 tool sigs.k8s.io/kind
 
