@@ -10,6 +10,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tarfile
 import tempfile
 import threading
@@ -68,7 +69,7 @@ class Setup(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="publication-setup-")))
         self.tools = self.root / ".tools"
         shutil.copytree(ROOT / "tools", self.root / "tools")
-        for name in ("Makefile", "Cargo.toml"):
+        for name in ("Makefile", "Cargo.toml", ".python-version"):
             shutil.copy(ROOT / name, self.root)
         self.mirror = self.enterContext(Mirror())
         threading.Thread(target=self.mirror.serve_forever, daemon=True).start()
@@ -149,11 +150,19 @@ class Setup(unittest.TestCase):
             self.assertIn(f"setup: missing {missing}", said)
         self.assertFalse(self.tools.exists())
 
+    def test_an_old_python_and_one_without_wheels_are_named(self):
+        # The interpreter itself comes first, because the shim of a version manager would read the file too.
+        path = f"{Path(sys.executable).parent}:{self.env['PATH']}"
+        for pinned, target, missing in [("3.999", "check", "python3 3.999 or newer (found Python 3."), ("3.0", "lts", "python3.0: ")]:
+            (self.root / ".python-version").write_text(f"{pinned}\n")
+            self.assertIn(f"setup: missing {missing}", self.fails("tools/setup", target, PATH=path))
+        self.assertFalse(self.tools.exists())
+
     def test_a_moved_clone_gets_its_python_packages_again(self):
         (self.root / "tools/requirements/26.3.txt").write_text("")
         self.passes("lts")
         (self.root / "moved").mkdir()
-        for name in ("Cargo.toml", "tools", ".tools"):
+        for name in ("Cargo.toml", ".python-version", "tools", ".tools"):
             shutil.move(self.root / name, self.root / "moved")
         self.root /= "moved"
         self.passes("lts")

@@ -31,7 +31,7 @@ class Code:
         self.words = [token[0] for token in self.tokens]
         self.joined = "\0" + "\0".join(self.words) + "\0"
 
-    def occurrences(self, part: "Code") -> list[int]:
+    def occurrences(self, part: Code) -> list[int]:
         """The index of the first token of each occurrence."""
         return [self.joined.count("\0", 0, found.start()) for found in re.finditer(re.escape(part.joined), self.joined)]
 
