@@ -44,6 +44,9 @@ class MakeKind(unittest.TestCase):
             shutil.copytree(ROOT / folder, self.root / folder)
         for name in ("Makefile", "Cargo.toml", "tools/e2e-pods", "tools/kind-cluster"):
             shutil.copy(ROOT / name, self.root / name)
+        # The cases read their commands from these pages when they are imported.
+        for name in ("README.md", "docs"):
+            (self.root / name).symlink_to(ROOT / name)
         for name, body in STAND_INS.items():
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(f"{PREAMBLE}{body}\n")
