@@ -25,9 +25,11 @@ jobs:
       - uses: actions/checkout@v4
         # The upgrade case builds the last release from the history.
         with: {persist-credentials: false, fetch-depth: 0}
-      # docker, rustup and Python are on the runner. Go builds kind.
+      # docker and rustup are on the runner. Go builds kind.
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", cache: false}
+        with: {go-version: "1.27", cache: false}
+      - uses: actions/setup-python@v5
+        with: {python-version-file: .python-version}
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - name: Choose the servers
         run: |

@@ -21,10 +21,12 @@ jobs:
       - uses: actions/checkout@v4
         # The suite upgrade reads the releases from the history, and its length chooses the turn.
         with: {persist-credentials: false, fetch-depth: 0}
-      # rustup and Python are on the runner.
+      # rustup is on the runner.
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", cache: false}
+        with: {go-version: "1.27", cache: false}
+      - uses: actions/setup-python@v5
+        with: {python-version-file: .python-version}
       - uses: actions/cache@v4
         with:
           path: |
