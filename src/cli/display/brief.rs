@@ -198,6 +198,12 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>, is_
     let partial = is_partial(&view.candidate, &view.target);
     let old = if partial { "old partitions" } else { "old table" };
     match kept_until(table) {
+        Some(until) if table.spec.retain.is_none() => {
+            rows.push(row(
+                old,
+                format!("kept until {until}, unless a later publication or rebuild ends that"),
+            ));
+        }
         Some(until) => rows.push(row(old, format!("kept until {until}"))),
         None if table.status.as_ref().is_some_and(|status| status.predecessor.is_some()) => {
             rows.push(row(old, "not kept".to_owned()));

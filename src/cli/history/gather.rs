@@ -35,8 +35,8 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
         }
         _ => {
             return Err(Stop::Refused(format!(
-                "namespace {namespace} has no ClusterPublication of {}. Choose the namespace with -n, \
-                 or read the Keeper record of DATABASE.TABLE with --live. To roll back a set, write set/NAME",
+                "namespace {namespace} has no ClusterPublication of {}. Check the table's name, and the namespace in -n. \
+                 If its publications were deleted from Kubernetes, --live finds them in Keeper. To roll back a set, write set/NAME",
                 which.target
             )));
         }

@@ -23,7 +23,10 @@ pub(super) fn manifest(setup: &Setup<'_>) -> String {
     let sql = statements(setup, &[]).join("\n");
     let mut steps = vec![
         format!("1. Run this SQL on one server. `init --sql` prints it with the password's hash.\n\n{sql}"),
-        format!("2. Store the login, then apply this file.\n\n{}", as_typed(&commands(setup).join("\n"))),
+        format!(
+            "2. Store the login, then apply this file. If the PublicationCluster exists, add only the entry of `access` to it, because this file would replace its others.\n\n{}",
+            as_typed(&commands(setup).join("\n"))
+        ),
     ];
     steps.extend(setup.keeper_map.iter().map(|how| {
         format!("3. Only if the cluster then reports that keeper_map_path_prefix is missing, which no query can tell before. {how}")

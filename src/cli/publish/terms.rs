@@ -176,16 +176,20 @@ impl Terms {
         let count = loaded.rows;
         let unbounded = Rows { allow_empty_shards: self.allow_empty_shards, ..Rows::default() };
         let (least, most) = (self.rows.or(self.min_rows), self.rows.or(self.max_rows));
+        let (at_least, at_most) = match self.rows {
+            Some(_) => ("--rows asks for", "--rows asks for"),
+            None => ("--min-rows asks for", "--max-rows allows"),
+        };
         let refusal = match (least, most, &loaded.emptied) {
             (None, ..) if count == 0 && self.empty_partition.is_empty() => {
                 "the load returned no rows. To publish an empty table, pass --min-rows 0".to_owned()
             }
             (Some(least), ..) if count < least => {
-                format!("the candidate has {}, but needs at least {least}", amount(count, "row"))
+                format!("the candidate has {}, but {at_least} {least}", amount(count, "row"))
             }
             // Merges may still bring other tables down to the bound.
             (_, Some(most), _) if count > most && loaded.exact => {
-                format!("the candidate has {}, but may have at most {most}", amount(count, "row"))
+                format!("the candidate has {}, but {at_most} {most}", amount(count, "row"))
             }
             (.., Some(server)) if count > 0 && !self.allow_empty_shards => format!(
                 "the load returned no rows for the shard of {server}, which has some now. If that is meant, pass --allow-empty-shards"

@@ -119,7 +119,7 @@ async fn table(args: &Args, kube: &Kube, known: &BTreeSet<Table>) -> Result<Tabl
     }
     wanted.only(tables)?.ok_or_else(|| {
         Stop::Refused(format!(
-            "found no table {name}. Write it as DATABASE.TABLE, and check the namespace ({namespace}) and your ClickHouse user's grants"
+            "found no table {name}. Check the spelling of DATABASE.TABLE, the namespace ({namespace}) and your ClickHouse user's grants"
         ))
     })
 }

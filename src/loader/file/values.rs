@@ -13,7 +13,8 @@ use std::collections::BTreeMap;
 
 /// The column that the client puts before each row.
 pub(super) const LINE: &str = "publish line";
-pub(super) const CORRECT: &str = "Correct the value, or change the column's type";
+pub(super) const CORRECT: &str =
+    "Correct the value, or change the column's type with ALTER TABLE or `rebuild`";
 /// The Unix times from 1900 to 2299. ClickHouse prints any other as one of these.
 const PRINTABLE: &str = "BETWEEN -2208988800 AND 10413791999";
 

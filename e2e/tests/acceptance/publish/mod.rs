@@ -153,7 +153,7 @@ async fn bad_input(s: &mut Stage) -> Result<()> {
         (&[&many, "--max-source-bytes", "1K"], "raise --max-source-bytes"),
         (&[unparsable], "(CANNOT_PARSE_TEXT) in the column `id`"),
         (&[&none], "returned no rows"),
-        (&[&many, "--rows", "100001"], "has 100000 rows, but needs at least 100001"),
+        (&[&many, "--rows", "100001"], "has 100000 rows, but --rows asks for 100001"),
     ];
     for (args, words) in during_the_load {
         let said = desk.run(s, &[&["--query"], args].concat(), 1, words).await?;

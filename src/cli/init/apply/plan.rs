@@ -109,9 +109,13 @@ impl<'a> Plan<'a> {
 }
 
 fn steps_in_clickhouse(setup: &Setup<'_>) -> Vec<String> {
-    let mut steps = Vec::from_iter(setup.new_databases.iter().map(|name| format!("create database {name}")));
+    let mut steps = Vec::from_iter(
+        setup.new_databases.iter().map(|name| format!("create database {name}, if it is missing")),
+    );
     steps.extend(setup.new_workloads.iter().cloned());
-    steps.extend(setup.args.accounts().iter().map(|account| format!("create user {}", account.user)));
+    steps.extend(
+        setup.args.accounts().iter().map(|account| format!("create user {}, if it is missing", account.user)),
+    );
     steps.push(format!(
         "run {} for grants, which --verbose shows",
         amount(render::all_grants(setup).len(), "statement")

@@ -57,7 +57,11 @@ pub(super) async fn wanted(home: &Home, setup: &mut Setup<'_>, servers: &[Server
         serde_json::from_value(cluster.fields()["spec"]["access"].clone())?;
     let Some((at, entry)) = entries.into_iter().flatten().enumerate().find(|(_, entry)| is_meant(entry))
     else {
-        return Err(differs(&cluster, "access", "--database and --allow-namespace"));
+        return Err(Stop::Refused(format!(
+            "the {cluster} exists, and its access does not agree with --database and --allow-namespace. \
+             To give a further team access, add this entry to its spec.access, and run the command again:\n\n- {}",
+            spec["access"][0]
+        )));
     };
     setup.object.spec.access = vec![entry];
     extend_entry(&mut cluster, at, &spec["access"][0])?;

@@ -84,7 +84,7 @@ pub(super) async fn login(
                 "but SQL cannot change its grants. Name a new user with {option}, or leave out --apply and add the printed grants to its configuration."
             ),
             _ if secret.is_new() => format!(
-                "but there is no {secret}, and init never changes a password. Name a new user with {option}, or store this one's password:\n\n{}",
+                "but there is no {secret}, and init never changes a password. If these servers are registered already, pass that PublicationCluster with --name and -n. Otherwise name a new user with {option}, or store this one's password:\n\n{}",
                 render::create_secret(setup, account)
             ),
             _ => match server.as_user(user, &password).refusal("SELECT 1", &[AUTHENTICATION_FAILED]).await? {
