@@ -379,10 +379,10 @@ impl<'a> Copier<'a> {
             let slice = names::slice(name, self.shard.number, index);
             let table =
                 Candidate::new(self.shared.destination.endpoint.session(), target, &Route::Local, &slice);
-            if let Err(error) = table.create_as(&definition, true).await {
-                // It may exist on some servers, which would fail the next try.
-                let _ = table.drop_table(&slice).await;
-                return Err(error);
+            if table.create_as(&definition, true).await.is_err() {
+                // An earlier try may have created it on some servers.
+                table.drop_table(&slice).await?;
+                table.create_as(&definition, true).await?;
             }
             Ok(slice)
         };

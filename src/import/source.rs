@@ -197,7 +197,7 @@ pub(super) fn keeper_path<'a>(
 fn check_beside(source: &Endpoint, new: &Endpoint) -> Result<()> {
     if source.database == new.database && new.all.servers.iter().any(|it| it.id == source.server().id) {
         return Err(Refused(
-            "--from-url leads to the new cluster itself. Give it the URL of the old one".to_owned(),
+            "--from-url leads to the new cluster itself. Give it the URL of the old one, or name another database there with --from-database".to_owned(),
         ));
     }
     let zone = |name: &str| name.trim_start_matches("Etc/").to_owned();

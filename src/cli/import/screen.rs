@@ -105,7 +105,7 @@ fn by_hand(report: &Report, is_dry_run: bool) -> String {
 }
 
 fn tables(tables: &[TableReport]) -> String {
-    let head = ["TABLE", "STATE", "STORED ROWS", "SIZE", "PARTITIONS", "COPIED"].map(str::to_owned);
+    let head = ["TABLE", "STATE", "STORED ROWS", "SIZE", "PARTITIONS", "COPIES MADE"].map(str::to_owned);
     let rows = tables.iter().map(|it| {
         let counts = [it.partitions, it.copied_partitions].map(|count| count.to_string());
         let [partitions, copied] = counts;

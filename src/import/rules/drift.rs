@@ -164,11 +164,12 @@ fn meaning(object: &Object) -> String {
     if !object.engine.is_view() {
         return object.create_table_query.clone();
     }
-    let to = object.leads_to().map(|(to, _)| format!("{}.{}", to.database, to.table)).unwrap_or_default();
-    let refresh = object.refreshable().map(|it| if it.appends { " appends" } else { " replaces" });
-    format!(
-        "CREATE VIEW {} AS {}",
-        identifier(&format!("to {to}{}", refresh.unwrap_or_default())),
-        object.as_select
-    )
+    let refresh = object.refreshable().map_or("plain", |it| if it.appends { "appends" } else { "replaces" });
+    let head = match object.leads_to() {
+        Some((to, _)) => {
+            format!("MATERIALIZED VIEW {refresh} TO {}.{}", identifier(&to.database), identifier(&to.table))
+        }
+        None => format!("VIEW {refresh}"),
+    };
+    format!("CREATE {head} AS {}", object.as_select)
 }

@@ -417,8 +417,8 @@ impl<'a> Planner<'a> {
         let Schema { old_database, database, objects, .. } = *self.schema;
         let qualified = format!("{old_database}.");
         let text = moved(&object.create_table_query, old_database, database, objects);
-        let is_left =
-            |(token, _): &(Token, _)| matches!(token, Token::Text(text) if text.contains(&qualified));
+        // A Keeper path often has the name, but the new table gets another path.
+        let is_left = |(token, _): &(Token, _)| matches!(token, Token::Text(text) if text.contains(&qualified) && !text.starts_with('/'));
         if old_database != database && spanned(&text).iter().any(is_left) {
             self.plan.warnings.push(format!(
                 "{} has `{qualified}` in a text, which stays as it is. If that names the old database, change it on the new cluster",
