@@ -57,9 +57,7 @@ impl<'a> Queries<'a> {
         ];
         let unsure = self.plan.columns.iter().filter(|it| it.way == Way::Unsure);
         let unsure = Vec::from_iter(unsure.map(|it| hash([self.value(it).hashed.as_str()])));
-        // The server expands `__our_row` wherever it stands, so all these columns share one use of it.
-        let each =
-            format!("arrayMap(__our_one -> cityHash64(__our_row, __our_one), [{}])", unsure.join(", "));
+        let each = with_the_row(&format!("[{}]", unsure.join(", ")), unsure.len());
         columns.extend((!unsure.is_empty()).then(|| words(&added("sumForEach", &each), unsure.len())));
         Select { columns, group_by: Some("__our_bucket"), ..self.selected() }
     }
@@ -215,15 +213,23 @@ impl<'a> Queries<'a> {
     /// So the roundings of many rows cancel out, and two values that have changed places do not.
     fn floats(self) -> Option<String> {
         let (values, positions): (Vec<_>, Vec<_>) = self.rounded().unzip();
-        // The server expands `__our_row` wherever it stands, so all these columns share one use of it.
         (!values.is_empty()).then(|| {
             format!(
                 "CAST(arraySum((__our_float, __our_random) -> __our_float * if(__our_random % 2 = 0, 1, -1) * (1 + __our_random % 1000003 / 1000003), \
-                 [{}], arrayMap(__our_at -> cityHash64(__our_row, __our_at), {positions:?})), 'Float64')",
-                values.join(", ")
+                 [{}], {}), 'Float64')",
+                values.join(", "),
+                with_the_row(&format!("{positions:?}"), positions.len())
             )
         })
     }
+}
+
+/// Hashes each of this many items of an array with the row. The server expands `__our_row` wherever it stands, so it is used once.
+/// It is an argument, because a server of another shard may not find an alias inside a lambda.
+fn with_the_row(items: &str, count: usize) -> String {
+    format!(
+        "arrayMap((__our_all, __our_one) -> cityHash64(__our_all, __our_one), arrayWithConstant({count}, __our_row), {items})"
+    )
 }
 
 /// Gives one value whose bytes are those of this many numbers of an array, or zeros if that is empty.

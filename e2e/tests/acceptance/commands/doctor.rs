@@ -120,6 +120,7 @@ async fn blocked(s: &mut Stage) -> Result<()> {
     let report = doctor(s, 2).await;
     s.env.cluster.sql(1, &format!("RENAME TABLE {aside} TO {facade}")).await?;
     said(&report?, "wait", "facade", &format!("missing on {}", s.member_name(1)))?;
+    s.env.operator(0)?.restart().await?;
     doctor(s, 0).await?;
     let kubeconfig = s.env.control_plane.kubeconfig();
     let nowhere = run(kubeconfig, &["doctor", "--cluster", "nowhere", "-n", PLATFORM], "").await?;

@@ -102,6 +102,6 @@ async fn reads_and_refuses(s: &mut Stage) -> Result<()> {
     let (_, said) = init((login.0, "wrong"), &main, 3).await?;
     contains(
         &said,
-        "refused the user harness or its password; check --clickhouse-user, and CLICKHOUSE_PASSWORD",
+        "refused the user harness or its password; check CLICKHOUSE_USER or --clickhouse-user, and CLICKHOUSE_PASSWORD",
     )
 }
