@@ -80,11 +80,12 @@ impl Project {
     pub async fn packaged(env: &Environment, name: &str, source: &str) -> Result<Self> {
         let project = Self::plain(env, name, source).await?;
         project.write("macros/publication.sql", &fixture("publication.sql")?)?;
+        let package = paths::root().join("examples/dbt-package");
+        project.write("packages.yml", &json!({"packages": [{"local": package}]}).to_string())?;
         // What `dbt deps` does for a local package.
         let packages = project.folder.join("dbt_packages");
         std::fs::create_dir(&packages).context("create dbt_packages")?;
-        std::os::unix::fs::symlink(paths::root().join("examples/dbt-package"), packages.join("publication"))
-            .context("link the package")?;
+        std::os::unix::fs::symlink(package, packages.join("publication")).context("link the package")?;
         Ok(project)
     }
 

@@ -13,6 +13,10 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
+use tokio::sync::OnceCell;
+
+/// It is empty until the servers of a cluster have answered.
+type Survey = OnceCell<Rc<Cluster>>;
 
 /// An older server lacks functions and columns that every read needs.
 const OLDEST: [u32; 2] = [23, 6];
@@ -43,7 +47,7 @@ pub(crate) struct Site {
     pub(crate) reach: Reach,
     login: Login,
     replicas: Vec<Replica>,
-    clusters: RefCell<BTreeMap<Option<String>, Rc<Cluster>>>,
+    clusters: RefCell<BTreeMap<Option<String>, Rc<Survey>>>,
     /// The id of each long read begins with it.
     pub(crate) tag: String,
     begun: Instant,
@@ -145,17 +149,15 @@ impl Site {
                 ))
             })?,
         };
-        let key = name.map(str::to_owned);
-        if let Some(known) = self.clusters.borrow().get(&key) {
-            return Ok(Rc::clone(known));
-        }
+        // Both sides of a comparison ask at the same time.
+        let known = Rc::clone(self.clusters.borrow_mut().entry(name.map(str::to_owned)).or_default());
         let replicas = Vec::from_iter(self.replicas.iter().filter(|it| Some(it.cluster.as_str()) == name));
-        let cluster = Rc::new(
+        let survey = async || {
             Cluster::survey(Rc::clone(&self.session), &replicas, self.login.server, self.reach.limits)
-                .await?,
-        );
-        self.clusters.borrow_mut().insert(key, Rc::clone(&cluster));
-        Ok(cluster)
+                .await
+                .map(Rc::new)
+        };
+        known.get_or_try_init(survey).await.cloned()
     }
 
     /// Fails unless the login sees every table of the database. `system.tables` leaves the others out without a word.

@@ -54,6 +54,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
 
     let cpu = sides.settled_cpu_ms().await?;
     let copy = sides.import(&[], async || Ok(())).await?;
+    print_costliest(&sides.env, copy.wall).await?;
     let copy_cpu = sides.settled_cpu_ms().await? - cpu + copy.cpu_ms;
     let last_rows = format!(
         "INSERT INTO events SELECT {rows} + number, 1, {FIRST_SECOND} + {DAYS} * 86400 - 1, 1 FROM numbers(1000)"
@@ -101,15 +102,15 @@ pub async fn small_tables() -> Result<Vec<Figure>> {
     ])
 }
 
-/// Prints the queries on which the first new server has spent most time in a pause that has just ended.
-async fn print_costliest(env: &Environment, pause: Duration) -> Result<()> {
+/// Prints the queries on which the first new server has spent most time during the last `time`.
+async fn print_costliest(env: &Environment, time: Duration) -> Result<()> {
     env.cluster.member(0)?.flush_query_log().await?;
     let costliest = format!(
-        "WITH replaceRegexpAll(normalizeQuery(query), 'small_\\\\w+', 'T') AS text \
+        "WITH replaceRegexpAll(normalizeQuery(query), '`[^`]*`', 'T') AS text \
          SELECT count(), sum(query_duration_ms), round(sum({CPU_MS})) AS cpu, sum(ProfileEvents['ZooKeeperTransactions']), user, \
          any(left(text, 200)) FROM system.query_log WHERE type = 'QueryFinish' AND event_time >= now() - {} \
-         GROUP BY user, left(text, 100) ORDER BY cpu DESC LIMIT 20",
-        pause.as_secs() + 1
+         GROUP BY user, left(text, 100) ORDER BY cpu DESC LIMIT 8",
+        time.as_secs() + 1
     );
     println!("queries\tms\tCPU ms\tKeeper requests\tuser\n{}", env.cluster.sql(0, &costliest).await?);
     Ok(())
