@@ -14,6 +14,7 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -57,6 +58,8 @@ pub(super) struct Client {
     pub form: Vec<(String, String)>,
     /// The server is too old for these settings, so they are not sent.
     pub unknown_settings: Vec<String>,
+    /// It is set once a statement has succeeded.
+    pub has_logged_in: OnceLock<()>,
 }
 
 /// Gives the URL, and its host and port.
@@ -100,6 +103,7 @@ impl Client {
             if_refused,
             form: Vec::new(),
             unknown_settings: Vec::new(),
+            has_logged_in: OnceLock::new(),
         })
     }
 
@@ -168,13 +172,14 @@ impl Client {
         }
         broken.map_or(Ok(()), Err)?;
         take(&held).map_err(unkept)?;
+        let _ = self.has_logged_in.set(());
         Ok(Ok(promised_rows(&head.headers).unwrap_or_default()))
     }
 
-    /// The server's text for a refused login has many lines, about ClickHouse Cloud and its configuration files. That of another
-    /// server, which the statement has asked, is about another login.
+    /// The server's text for a refused login has many lines, about ClickHouse Cloud and its configuration files. A later
+    /// refusal is about another login, such as that of a dictionary or of a server which the statement has asked.
     fn reworded(&self, Exception { code, message }: Exception) -> Exception {
-        if !LOGIN_REFUSED.contains(&code) || message.contains("Received from") {
+        if !LOGIN_REFUSED.contains(&code) || self.has_logged_in.get().is_some() {
             return Exception { code, message };
         }
         let Self { label, user, if_refused, .. } = self;

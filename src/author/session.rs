@@ -83,6 +83,7 @@ impl Session {
     pub(crate) fn at(&self, url: &str) -> Result<Self> {
         let mut session = Self { pins: OnceLock::new(), ..self.clone() };
         (session.client.url, session.client.label) = parsed(url)?;
+        session.client.has_logged_in = OnceLock::new();
         Ok(session.without_settings(Vec::new()))
     }
 

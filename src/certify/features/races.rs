@@ -52,12 +52,14 @@ async fn race(trial: &Trial<'_>, mut spec: Value) -> Step {
         has_ended.set(true);
         status
     });
-    let (status, _) = (status?, written?);
+    let status = status?;
     if platform.is_none() && status.succeeded().is_ok() {
         return Err(Verdict::skipped(
             "no late write was reported, as with targetWrites: Allow. You may not read the PublicationCluster, so check whether it has that value",
         ));
     }
+    // With `targetWrites: Allow`, the old table may be dropped under an insert, so this error counts only now.
+    written?;
     both(status.refused(ErrorCode::LateWrites), trial.soon(async || has_all(trial, next.get()).await)).await
 }
 

@@ -88,7 +88,7 @@ async fn follow_the_guide(s: &mut Stage) -> Result<()> {
     s.env.cluster.sql_everywhere("CREATE USER alice IDENTIFIED BY 'a'").await?;
     s.env.cluster.sql(0, &role).await?;
     eventually(SOON, "a healthy report", || async {
-        let said = s.shell(&format!("{} && echo exit 0 || true", check.trim())).await?;
+        let said = s.shell(&format!("{} --verbose && echo exit 0 || true", check.trim())).await?;
         Ok(Seen::when(
             said.contains("shop_requests is the same on every replica") && said.contains("exit 0"),
             said,
