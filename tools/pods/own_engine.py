@@ -4,7 +4,6 @@ It outlives the command that starts it. Its containers, mounts and interfaces en
 """
 
 import os
-import select
 import shutil
 import signal
 import socket
@@ -93,12 +92,10 @@ def stop() -> None:
     if not STATE.exists():
         return
     if holder := pid():
-        ended = os.pidfd_open(holder)
         # The holder ends after its child, and that child after every other process in the namespaces.
         children = Path(f"/proc/{holder}/task/{holder}/children").read_text(encoding="utf-8").split()
         os.kill(int(children[0]) if children else holder, signal.SIGKILL)
-        select.select([ended], [], [])
-        os.close(ended)
+        until("the Docker engine ends", lambda: None if pid() else True)
     for mount in host.cgroup_mounts():
         for cgroup in list(mount.rglob(CGROUP)):
             host.remove_cgroup(cgroup)
