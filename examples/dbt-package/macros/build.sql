@@ -115,6 +115,13 @@
   {{ return(target.incorporate(path={'identifier': target.identifier ~ mark ~ local_md5(invocation_id)[:12]})) }}
 {% endmacro %}
 
+{#- The adapter has a function for this, but its arguments differ between its releases. -#}
+{% macro publication_strategy() %}
+  {%- set strategy = config.get('incremental_strategy') or 'default' -%}
+  {%- set default = 'delete_insert' if target.use_lw_deletes else 'legacy' -%}
+  {{ return(default if strategy == 'default' else strategy.replace('+', '_')) }}
+{% endmacro %}
+
 {#- How this run changes the table, by the adapter's rules:
     new         all rows come from the model's query
     merged      the legacy strategy copies the other rows into a new table
@@ -124,7 +131,7 @@
 {% macro publication_way(target) %}
   {%- set kind = config.get('materialized') -%}
   {%- set existing = load_cached_relation(this) -%}
-  {%- set strategy = adapter.calculate_incremental_strategy(config.get('incremental_strategy')) -%}
+  {%- set strategy = publication.publication_strategy() -%}
   {%- if kind == 'publication' -%}
     {{ return('new') }}
   {%- elif 'MergeTree' not in config.get('engine', 'MergeTree') or ('incremental' in kind and strategy == 'microbatch') -%}

@@ -68,7 +68,7 @@ pub async fn shorter_ttl(s: &mut Stage) -> Result<()> {
     let file =
         format!("CREATE TABLE t ({COLUMNS}) ENGINE = MergeTree ORDER BY id TTL created + INTERVAL 30 DAY");
     let file = s.env.work.write("shorter.sql", file)?.display().to_string();
-    s.rebuild_command(&["events", "--definition", &file], 1, &["add LostHistory"]).await?;
+    s.rebuild_command(&["events", "--definition", &file], 1, &["--accept LostHistory"]).await?;
     s.everywhere_gives("SELECT count() FROM {db}.events", "1000").await?;
     s.rebuild_command(&["events", "--definition", &file, "--accept", "LostHistory"], 0, &[]).await?;
     s.everywhere_gives("SELECT count() FROM {db}.events", "30").await

@@ -96,7 +96,7 @@ pub async fn with_a_rollup(s: &mut Stage) -> Result<()> {
     let writers = s.writers(&[]).await?;
     s.replicate_says("events", 0, &["Copies:", "no way back", "the rows of all copies on every replica"])
         .await?;
-    s.replicate_says("daily", 1, &["add RepeatedRows", "backfill"]).await?;
+    s.replicate_says("daily", 1, &["--accept RepeatedRows", "backfill"]).await?;
     s.replicate_says("daily --accept RepeatedRows", 0, &[]).await?;
     judge(s, writers).await?;
     s.is_replicated("daily").await?;

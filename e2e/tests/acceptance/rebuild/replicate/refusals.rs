@@ -120,7 +120,7 @@ pub async fn of_dependents(s: &mut Stage) -> Result<()> {
     s.replicate_says("events --dry-run", 0, &[]).await?;
     s.on_first("SELECT count() FROM clusterAllReplicas(main, {db}.events)").await?;
     let readers = "these users have read the table so: harness";
-    s.replicate_says("events", 1, &[readers, "add MixedReads"]).await?;
+    s.replicate_says("events", 1, &[readers, "--accept MixedReads"]).await?;
     s.replicate_says("events --accept MixedReads --dry-run", 0, &[readers]).await.map(drop)
 }
 

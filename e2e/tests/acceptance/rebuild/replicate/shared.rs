@@ -56,7 +56,7 @@ pub async fn plain_rows(s: &mut Stage) -> Result<()> {
     s.create("TABLE", "retried", LOG).await?;
     s.on_member(0, &logged("retried", 1, 0, 600_000)).await?;
     s.on_both(&logged("retried", 3, 700_000, 3)).await?;
-    s.replicate_says("retried", 1, &["6 of ", "add RepeatedRows"]).await?;
+    s.replicate_says("retried", 1, &["6 of ", "--accept RepeatedRows"]).await?;
     s.replicate_says("retried --accept RepeatedRows", 0, &["3 of 3 sampled"]).await?;
     s.everywhere_gives("SELECT count(), uniqExact(id) FROM {db}.retried", "600006\t600003").await?;
 
@@ -126,7 +126,8 @@ pub async fn merged_rows(s: &mut Stage) -> Result<()> {
         )
         .await?;
     }
-    s.replicate_says("budgets --accept RepeatedRows", 1, &["differ in updated", "add Deduplication"]).await?;
+    s.replicate_says("budgets --accept RepeatedRows", 1, &["differ in updated", "--accept Deduplication"])
+        .await?;
     s.replicate_says("budgets --accept RepeatedRows,Deduplication", 0, &["any one value of updated"]).await?;
     s.everywhere_gives("SELECT count(), sum(spent) FROM {db}.budgets FINAL", "10\t70").await?;
 

@@ -97,7 +97,7 @@ pub async fn stamped_versions(s: &mut Stage) -> Result<()> {
     s.replicate_says("disputed", 1, &["different rows with the same key and version"]).await?;
 
     // With the time in the key, the two rows never merge.
-    s.replicate_says("arrivals", 1, &["200 of 200 sampled", "add RepeatedRows"]).await?;
+    s.replicate_says("arrivals", 1, &["200 of 200 sampled", "--accept RepeatedRows"]).await?;
     s.replicate_says("arrivals --accept RepeatedRows", 0, &[]).await?;
     s.everywhere_gives("SELECT count() FROM {db}.arrivals FINAL", "200").await
 }
@@ -115,7 +115,7 @@ pub async fn stamped_days(s: &mut Stage) -> Result<()> {
                 s.on_member(member, &format!("INSERT INTO {{db}}.{table} {rows}")).await?;
             }
         }
-        s.replicate_says(&daily, 1, &["add RepeatedRows"]).await?;
+        s.replicate_says(&daily, 1, &["--accept RepeatedRows"]).await?;
         s.replicate_says(&format!("{daily} --accept RepeatedRows"), 0, &[]).await?;
         let read = format!("SELECT count(), sum(hits), uniqExact(day) FROM {{db}}.{daily} {merged}");
         s.everywhere_gives(&read, "1000\t1000\t2").await?;
