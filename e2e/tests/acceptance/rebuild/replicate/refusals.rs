@@ -29,7 +29,8 @@ pub async fn of_tables(s: &mut Stage) -> Result<()> {
         "(id UInt64) ENGINE = ReplicatedMergeTree('/clickhouse/{uuid}/{replica}', '{replica}') ORDER BY id";
     s.create("TABLE", "split", split).await?;
     s.replicate_says("split", 1, &["another Keeper path"]).await?;
-    s.command_says("replicate {db}.drifted --order-by note", 64, &["no option --order-by"]).await?;
+    s.command_says("replicate {db}.drifted --order-by note", 64, &["unexpected argument '--order-by'"])
+        .await?;
     is_untouched(s).await?;
 
     s.create("TABLE", "events", PLAIN).await?;

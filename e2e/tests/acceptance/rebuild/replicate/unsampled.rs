@@ -29,7 +29,7 @@ pub async fn from_the_start(s: &mut Stage) -> Result<()> {
     s.replicate_says("events --dry-run", 0, &["3000000 rows, and 0 of"]).await?;
     let said = s.replicate_says("events", 1, &[REFUSAL, "--accept RepeatedRows"]).await?;
     s.everywhere_gives("SELECT count() FROM {db}.events", "3000000").await?;
-    let listing = said.split_once("This lists the keys: ").unwrap().1.rsplit_once(" (ROW_COUNT").unwrap().0;
+    let listing = said.split_once("This lists the keys: ").unwrap().1.lines().next().unwrap();
     let ids = s.on_first(&format!("SELECT split_key.1 FROM ({listing}) ORDER BY 1")).await?;
     expect(listing, &ids.as_str(), &"10000\n34000")?;
 
