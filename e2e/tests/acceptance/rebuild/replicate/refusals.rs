@@ -48,7 +48,7 @@ pub async fn of_tables(s: &mut Stage) -> Result<()> {
         s.on_first("DROP TABLE {db}.events__pub_new ON CLUSTER main SYNC").await?;
     }
     s.merge_tree("events__pub_new", "id UInt64", "", "ORDER BY id").await?;
-    s.rebuild(json!({})).await?;
+    s.rebuild(json!({"accept": ["Deduplication"]})).await?;
     s.rebuild_says("Blocked", "the command replicate").await.map(drop)
 }
 
