@@ -119,6 +119,10 @@
 {% macro publication_strategy() %}
   {%- set strategy = config.get('incremental_strategy') or 'default' -%}
   {%- set default = 'delete_insert' if target.use_lw_deletes else 'legacy' -%}
+  {#- Without lightweight deletes the adapter would fall back to `legacy`, and swap the table itself. This fails then. -#}
+  {%- if strategy == 'default' and target.use_lw_deletes and config.get('unique_key') and 'incremental' in config.get('materialized') -%}
+    {% do adapter.validate_incremental_strategy(default, [], config.get('unique_key'), none) %}
+  {%- endif -%}
   {{ return(default if strategy == 'default' else strategy.replace('+', '_')) }}
 {% endmacro %}
 

@@ -48,7 +48,9 @@ impl Blocks {
     /// Gives SQL that selects whole parts, and so applies before FINAL.
     pub(in crate::import) fn condition(self) -> Option<String> {
         let (first, last) = (self.after.max(-1).saturating_add(1), self.last);
-        (self != Self::ALL).then(|| format!("toInt64(splitByChar('_', _part)[2]) BETWEEN {first} AND {last}"))
+        // Unlike `splitByChar`, `extract` keeps `_part` LowCardinality, so it does not run for each row.
+        (self != Self::ALL)
+            .then(|| format!("toInt64(extract(_part, '_([0-9]+)')) BETWEEN {first} AND {last}"))
     }
 }
 

@@ -6,7 +6,7 @@ use publication_e2e::dbt::{self, Project, REQUESTS};
 use publication_e2e::{Environment, Error, Options, Result, manifests};
 use serde_json::json;
 
-use crate::bed::{ROWS, sized};
+use crate::bed::{ROWS, chosen, sized};
 use crate::figures::{Figure, percentile};
 
 const PROJECT: &str = "e2e/benches/operator/dbt/project";
@@ -22,11 +22,12 @@ pub async fn measure() -> Result<Vec<Figure>> {
         Project::plain(&env, "shop_plain", PROJECT).await?,
         Project::packaged(&env, "shop_packaged", PROJECT).await?,
     ];
-    let (models, rounds) = (sized(50, 4), 1);
+    let (models, rounds) = (chosen("BENCH_TABLES", sized(50, 4))?, 1);
+    let rows = chosen("BENCH_ROWS", ROWS as usize)?;
     for project in &projects {
         env.cluster.create_database(&project.name).await?;
         for model in 0..models {
-            let query = format!("select number as id, toString(number) as value from numbers({ROWS})");
+            let query = format!("select number as id, toString(number) as value from numbers({rows})");
             project.write(&format!("models/model_{model}.sql"), &query)?;
         }
     }
@@ -54,7 +55,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
     if published.trim() != (models * (rounds + 1)).to_string() {
         return Err(Error::other("not every model was published", published));
     }
-    let figure = |name: String, [plain, packaged]: &[Vec<f64>; 2], models: usize| {
+    let figure = |name: String, [plain, packaged]: &[Vec<f64>; 2], models: u64| {
         let (plain, packaged) = (percentile(plain, 0.5)?, percentile(packaged, 0.5)?);
         Ok(Figure::new(name, "s", packaged).against(plain).goal(plain + GOAL_SECONDS * models as f64))
     };

@@ -314,3 +314,18 @@ pub async fn faults_leave_no_wrong_table() -> Result<()> {
     }
     shop.assert_nothing_is_left().await
 }
+
+/// If the adapter cannot turn lightweight deletes on, it falls back to the legacy strategy, whose swap the operator would not see.
+pub async fn an_adapter_without_deletes_swaps_no_table() -> Result<()> {
+    let mut shop = Shop::start().await?;
+    shop.stage(1, false).await?;
+    let first = shop.build("--select merged").await?;
+    assert!(first.succeeded, "{}", first.output);
+    shop.project.profile["use_lw_deletes"] = json!(true);
+    let limit = format!("ALTER USER {DATABASE} SETTINGS allow_nondeterministic_mutations MAX 0");
+    shop.env.cluster.sql_everywhere(&limit).await?;
+    shop.stage(2, true).await?;
+    assert_failed(&shop.build("--select merged").await?, "merged", "requires lightweight deletes");
+    assert_eq!(shop.live("merged").await?, (10, 1));
+    Ok(())
+}

@@ -29,6 +29,7 @@ const NOT_RETAINED: &str = "NOT match(name, '__retired_[0-9a-f]+$')";
 const CASES: &[Case] = &[
     case!(comparison::equals_plain_dbt_on_one_shard),
     case!(guards::bad_rows_do_not_go_live),
+    case!(guards::an_adapter_without_deletes_swaps_no_table),
     case!(guards::an_abandoned_request_does_not_go_live),
 ];
 const FULL_ONLY: &[Case] = &[

@@ -34,6 +34,8 @@ pub struct Chunk {
     pub expired_seconds: Option<u64>,
     /// No row of the chunk matches `spec.where`, so it counts as empty in estimates of time and disk space (Y-18).
     pub is_excluded: bool,
+    /// These large parts have rows of the chunk. They change no result, but a server selects rows faster by a part's name.
+    pub large_parts: Vec<Part>,
 }
 
 /// Tells a query that runs on one shard how far to read the old table on every shard.

@@ -10,7 +10,8 @@ use super::hashes::key_values;
 use super::pieces::list;
 use super::ranges::Rows;
 use super::shards::{belongs_to, everywhere};
-use crate::clickhouse::sql::{literal, table};
+use crate::clickhouse::sql::{literal, literals, table};
+use publication_protocol::observation::parts::Part;
 use publication_protocol::rebuild::chunks::chunk::{ByShard, Chunk, Ranges, Slice};
 use publication_protocol::rebuild::chunks::unit::Unit;
 use publication_protocol::rebuild::comparison::division::Keys;
@@ -114,7 +115,7 @@ fn overlapping(ranges: &Ranges) -> String {
     format!("{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end}", partitions(ranges))
 }
 
-fn blocks_of(method: &Method, Chunk { ranges, slice, .. }: &Chunk) -> String {
+fn blocks_of(method: &Method, Chunk { ranges, slice, large_parts, .. }: &Chunk) -> String {
     let ranges = &unprefixed(method, ranges);
     let Range { start, end } = bounds(ranges);
     let blocks = match method.unit {
@@ -125,17 +126,35 @@ fn blocks_of(method: &Method, Chunk { ranges, slice, .. }: &Chunk) -> String {
             return format!("{} AND {}", partitions(ranges), is_visible_with_final(&method.mapping.old));
         }
     };
-    let Some((Slice { part, offsets }, (id, range))) = slice.as_ref().zip(ranges.first_key_value()) else {
-        return blocks;
-    };
     // The server tests each condition again for every row, and those on blocks cost more than the query of a usual view.
-    let is_whole = range.start <= part.min_block && part.max_block < range.end;
-    format!(
-        "startsWith(_part, {}) AND {}{}",
-        literal(&format!("{id}_{}_{}_", part.min_block, part.max_block)),
-        has_offsets(offsets),
-        if is_whole { String::new() } else { format!(" AND {blocks}") },
-    )
+    if let Some((Slice { part, offsets }, (id, range))) = slice.as_ref().zip(ranges.first_key_value()) {
+        let blocks = if is_within(part, range) { String::new() } else { format!(" AND {blocks}") };
+        return format!(
+            "startsWith(_part, {}) AND {}{blocks}",
+            literal(&name_start(id, part)),
+            has_offsets(offsets)
+        );
+    }
+    let is_whole = |part: &&Part| {
+        ranges
+            .iter()
+            .any(|(id, range)| is_within(part, range) && part.name.starts_with(&name_start(id, part)))
+    };
+    let names = literals(large_parts.iter().filter(is_whole).map(|it| it.name.as_str()));
+    if names.is_empty() {
+        return blocks;
+    }
+    // The first half reads no column, so the server still skips the other parts.
+    format!("(_part IN ({names}) OR {}) AND (_part IN ({names}) OR {blocks})", overlapping(ranges))
+}
+
+fn is_within(part: &Part, range: &Range<u64>) -> bool {
+    range.start <= part.min_block && part.max_block < range.end
+}
+
+/// A mutation changes only the rest of a part's name.
+fn name_start(id: &str, part: &Part) -> String {
+    format!("{id}_{}_{}_", part.min_block, part.max_block)
 }
 
 /// Continues the condition of a chunk, for the rows that a rebalance takes from it.

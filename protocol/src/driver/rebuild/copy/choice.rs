@@ -12,6 +12,8 @@ use crate::types::risk::Risk;
 
 /// If a row's TTL ended this long ago, the row has expired in every time zone.
 const LONG_EXPIRED_SECONDS: u64 = 2 * 86_400;
+/// A statement names at most this many parts.
+const NAMED_PARTS_MAX: usize = 256;
 
 /// Returns the next chunk of each replica group, or `None` for a group that has copied all blocks below its entry in `goals`.
 pub(super) fn next_chunks(
@@ -29,7 +31,9 @@ pub(super) fn next_chunks(
             Chunk::next(group, &copier.source, &goals[at], method.unit, limit(round, method.is_ordered()));
         let usual = usual.filter(|_| !is_slicing || group.sliced.is_some())?;
         let chunk = without_a_sort(round, at, &goals[at], &usual).unwrap_or(usual);
+        let parts = chunk.ranges.iter().flat_map(|(id, range)| copier.source.within(id, range));
         Some(Chunk {
+            large_parts: parts.filter(|it| it.rows >= LARGE_ROWS).take(NAMED_PARTS_MAX).cloned().collect(),
             rivals: method.prefers_placed_rows().then(|| rivals(round, goals, &chunk)),
             shard: round.shard(at),
             expired_seconds: drops_expired_rows
