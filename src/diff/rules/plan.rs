@@ -96,6 +96,7 @@ pub(in crate::diff) struct Plan<'a> {
     pub(super) left_parts: Option<String>,
     /// New rows are expected at the recent values of this column. It is set only if they are allowed.
     pub(super) time_column: Option<String>,
+    pub(super) allows_new_rows: bool,
     /// It also compares the rows that expire within the hour.
     pub is_strict: bool,
     allows_rounding: bool,
@@ -135,6 +136,7 @@ impl<'a> Plan<'a> {
             partition_id: options.partition_id.clone(),
             left_parts: options.left_parts.clone(),
             time_column: None,
+            allows_new_rows: options.allows_new_rows,
             is_strict: false,
             allows_rounding: options.allows_rounding,
         };

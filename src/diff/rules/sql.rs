@@ -10,6 +10,8 @@ use publication_protocol::sql::quoting::{identifier, literal};
 /// The values of all rows that are read for the report have about this many characters at most.
 const SHOWN_CHARACTERS: usize = 8_000_000;
 const VALUE_CHARACTERS_MAX: usize = 1_000;
+/// The sums of so many buckets stay in a processor's cache. With four times as many, narrow rows take half as long again.
+const CACHED_BUCKETS: u32 = 1 << 14;
 
 pub(in crate::diff) fn qualified(name: &TableName) -> String {
     format!("{}.{}", identifier(&name.database), identifier(&name.table))
@@ -169,7 +171,9 @@ impl<'a> Queries<'a> {
                 format!("ifNull(toInt64({}), 0)", identifier(&day.name))
             }
             Some(time) => format!("ifNull(intDiv(toInt64({}), 3600), 0)", identifier(&time.name)),
-            None => "__our_row".to_owned(),
+            // Every bucket with a new row is listed, so they must be as small as they can.
+            None if plan.allows_new_rows => "__our_row".to_owned(),
+            None => format!("bitAnd(__our_row, {})", CACHED_BUCKETS - 1),
         };
         Select {
             with: format!("{row} AS __our_row, {key} AS __our_key, CAST({bucket}, 'UInt16') AS __our_bucket"),
