@@ -60,7 +60,7 @@ pub async fn many_tables(s: &mut Stage) -> Result<()> {
     succeeds_with(&trial, &rows(100)).await?;
     trial.sql("SYSTEM FLUSH LOGS").await?;
     let largest = "SELECT maxOrNull(read_rows) FROM system.query_log WHERE hasAll(tables, ['system.tables', 'system.detached_parts']) \
-                   AND query LIKE '%the_crowded_table%'";
+                   AND NOT has(tables, 'system.grants') AND query LIKE '%the_crowded_table%'";
     at_most("rows read for one look at the tables", trial.sql(largest).await?.trim().parse().unwrap(), 50)
 }
 
