@@ -10,7 +10,7 @@ use publication_protocol::sql::quoting::{identifier, literal};
 /// The values of all rows that are read for the report have about this many characters at most.
 const SHOWN_CHARACTERS: usize = 8_000_000;
 const VALUE_CHARACTERS_MAX: usize = 1_000;
-/// The sums of so many buckets stay in a processor's cache. With four times as many, narrow rows take half as long again.
+/// The sums of so many buckets stay in a processor's cache. More make the first read slower, and fewer the second.
 const CACHED_BUCKETS: u32 = 1 << 14;
 
 pub(in crate::diff) fn qualified(name: &TableName) -> String {
