@@ -170,7 +170,7 @@ const PAGES: &[Page] = &[
     Page {
         command: "certify",
         usual: "only report yes namespace url",
-        examples: &[("Try every feature, and keep the report", "shop -n shop --report report.json")],
+        examples: &[("Run every test, and keep the report", "shop -n shop --report report.json")],
     },
     Page {
         command: "approve",

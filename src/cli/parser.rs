@@ -92,7 +92,7 @@ pub(super) enum Command {
     /// Check the operator, the servers and the grants of a PublicationCluster. Changes nothing in ClickHouse without --self-test.
     #[command(after_help = "Exit code: 0 healthy, 1 blocked, 2 waiting, 3 could not tell.")]
     Doctor(doctor::Args),
-    /// Try every feature on small scratch tables in a database, and check the rows on every replica.
+    /// Try publications and rebuilds on scratch tables in a database, and check the rows on every replica.
     #[command(after_help = certify::EXIT_CODES)]
     Certify(Box<certify::Args>),
     /// Print the GRANT statements that the operator's ClickHouse user needs. Does not connect to ClickHouse.

@@ -14,7 +14,7 @@ use publication_protocol::sql::quoting::identifier;
 const WIDTH: usize = 110;
 
 const CERTIFY: &str =
-    "Once the cluster is ready, `certify DATABASE` tries every feature on it (docs/guides/certify.md).";
+    "Once the cluster is ready, `certify DATABASE` tries the operator on it (docs/guides/certify.md).";
 
 /// The PublicationCluster, after the steps that come before it.
 pub(super) fn manifest(setup: &Setup<'_>) -> String {

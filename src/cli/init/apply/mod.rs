@@ -136,7 +136,7 @@ fn next_commands(setup: &Setup<'_>, home: &Home) -> String {
     let (table, database) = (shell_word(&format!("{database}.TABLE")), shell_word(database));
     format!(
         "With CLICKHOUSE_URL, CLICKHOUSE_USER and CLICKHOUSE_PASSWORD set, go on with one of these:\n  \
-         publication-operator certify {database} -n {namespace}  # tries every feature on scratch tables\n  \
+         publication-operator certify {database} -n {namespace}  # tries the operator on scratch tables\n  \
          publication-operator publish {table} -n {namespace} --query 'SELECT 1 AS id' --order-by id\n"
     )
 }
