@@ -283,8 +283,8 @@ async fn refusals(s: &mut Stage) -> Result<()> {
 // proves: P-1
 async fn doctor(s: &mut Stage, topology: &str) -> Result<()> {
     grant_self_test(s).await?;
-    let screen =
-        command(s, &["doctor", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM, "--self-test"], "", 0).await?;
+    let arguments = ["doctor", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM, "--self-test", "--verbose"];
+    let screen = command(s, &arguments, "", 0).await?;
     names_every_member(s, &screen)?;
     says(
         &screen,
