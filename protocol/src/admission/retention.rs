@@ -112,11 +112,13 @@ pub(crate) fn check_undivided(kept: &Retained, recorded: &Inventory) -> Result<(
 
 fn not_retained(names: &Names, operation: Digest) -> Finding {
     let message = format!(
-        "restore.operationId: {} does not retain the table that operation {} replaced; it has expired, was restored, or was never kept. `history --live` lists the retained tables. If the control table is from an older backup, see docs/operations/restores.md",
+        "restore.operationId: {} does not retain the table that operation {} replaced; it has expired, was restored, or was never kept",
         names.target,
         operation.short()
     );
-    Rule::R6.blocks(ErrorCode::GenerationNotRetained, message)
+    Rule::R6.blocks(ErrorCode::GenerationNotRetained, message).remedied(
+        "Choose a table that `history --live` lists, or build the old data again and publish it. If the control table is from an older backup, see docs/operations/restores.md.",
+    )
 }
 
 /// What one replica has under the name of a retained generation.

@@ -52,7 +52,7 @@ pub(super) fn retried(what: &str, server: &str, error: QueryError) -> Finding {
             "The profiles of the rebuildUser and of the operator's user must allow changing settings.",
         ),
         Code(ACCESS_DENIED | AUTHENTICATION_FAILED) => Rule::Y1.blocks(ErrorCode::AccessDenied, said).remedied(
-            "Create the rebuildUser and run what `grants` prints, on every replica. Add --backfill, --rebalance or --replicate for those, and --rebalance also for a view that writes to a Distributed table. If a TTL or a default reads a dictionary, that user and the operator's need dictGet on it.",
+            "Create the rebuildUser and run what `grants` prints, on every replica. Add --backfill or --replicate for those, and --rebalance if rows go to other shards. If a TTL or a default reads a dictionary, that user and the operator's need dictGet on it.",
         ),
         _ => Rule::Y2.waits(ErrorCode::EndpointUnavailable, format!("{said}; retrying")),
     }
