@@ -22,8 +22,8 @@ pub const CASES: &[Case] = &[
 const ALONE: Cost = Cost { queries: 46, clauses: 162 };
 /// The same, and the upkeep reads the size of each table that is kept by default.
 const IN_A_CROWD: Cost = Cost { queries: 56, clauses: 185 };
-/// Each preflight of its publication also looks for detached parts.
-const SMALL_REBUILD: Cost = Cost { queries: 230, clauses: 730 };
+/// Each preflight of its publication also looks for detached parts, and each survey reads the servers' table settings.
+const SMALL_REBUILD: Cost = Cost { queries: 230, clauses: 733 };
 
 const CROWD: usize = 40;
 const ROWS: u64 = 1_000;
