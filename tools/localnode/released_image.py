@@ -20,7 +20,11 @@ def released(root: Path) -> tuple[str, dict[str, object]]:
 
 def copy_with_libraries(program: str, root: Path) -> None:
     shutil.copy(program, root / "publication-operator")
-    for library in re.findall(r"(/\S+) \(0x", subprocess.check_output(["ldd", program], text=True)):
-        copy = root / library.lstrip("/")
+    libraries = [Path(path) for path in re.findall(r"(/\S+) \(0x", subprocess.check_output(["ldd", program], text=True))]
+    # The image has no ld.so.conf, so the loader looks only where the C library is. The loader itself keeps its path.
+    searched = next((library.parent for library in libraries if library.name.startswith("libc.so")), Path("/"))
+    for library in libraries:
+        place = library if library.name.startswith("ld-") else searched / library.name
+        copy = root / place.relative_to("/")
         copy.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(library, copy)

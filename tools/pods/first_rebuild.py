@@ -38,6 +38,8 @@ def unregistered(bed: Bed) -> Iterator[None]:
     try:
         yield
     finally:
+        # A case that has failed may have left the CRDs of another release.
+        bed.apply_crds()
         bed.install()
         unregister(bed)
         bed.register()
