@@ -149,7 +149,7 @@ impl Right {
             }
             Self::ShowRoles => "system.grants then shows the privileges of the user's roles",
             Self::Remote => {
-                "unique checks and references read all shards, and the operator tests the replicas' connections; not needed otherwise"
+                "unique checks and references read all shards, holdWriters reads all replicas, and the operator tests their connections"
             }
             Self::ReadSystem => {
                 "the operator reads system tables, including system.zookeeper; needed where select_from_system_db_requires_grant is on"
