@@ -45,7 +45,7 @@ pub(crate) struct Args {
     /// Also print the grants that a backfill needs if a view reads a dictionary.
     #[arg(long)]
     backfill: bool,
-    /// Also print the grants that a rebalance needs, and a backfill whose view writes to a Distributed table.
+    /// Also print the grants for a rebalance, or for a backfill whose view writes to a Distributed table.
     #[arg(long)]
     rebalance: bool,
     /// Also print the grants that `replicate` needs. They include those of --rebuild-creates.
