@@ -9,6 +9,7 @@ use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::catalog::probe::probe;
 use publication_operator::clickhouse::{Connection, ReplicaCatalog};
+use publication_protocol::admission::preflight::server_settings::SERVER_SETTING;
 use publication_protocol::admission::preflight::{Limits, PreflightAnswer, PreflightAsk, ReplicaFacts};
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::observation::backlog::EntryState;
@@ -87,7 +88,10 @@ async fn facts_arrive(lane: Lane) {
 }
 
 fn check(facts: &ReplicaFacts, second: bool) {
-    let defined: Vec<&str> = facts.definitions.iter().map(|d| d.name.table.as_str()).collect();
+    let (settings, tables): (Vec<_>, Vec<_>) =
+        facts.definitions.iter().partition(|d| d.engine == SERVER_SETTING);
+    assert!(settings.iter().any(|d| d.name.table == "timezone"), "{settings:?}");
+    let defined: Vec<&str> = tables.iter().map(|d| d.name.table.as_str()).collect();
     let uses = facts.tables.iter().find(|t| t.name == "orders").unwrap();
     assert!(uses.bytes > 0);
     if second {
