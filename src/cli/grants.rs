@@ -75,7 +75,7 @@ pub struct Report {
 }
 
 /// Rights on everything that admission does not demand of every server.
-const NOT_ALWAYS_NEEDED: [(&str, Rule, &str); 2] = [
+const NOT_ALWAYS_NEEDED: [(&str, Rule, &str); 3] = [
     (
         "SYSTEM RELOAD DICTIONARY",
         Rule::N9,
@@ -85,6 +85,11 @@ const NOT_ALWAYS_NEEDED: [(&str, Rule, &str); 2] = [
         "SHOW COLUMNS",
         Rule::B9,
         "without it newer servers, such as 26.11, hide the definitions of views and tables that may use the target",
+    ),
+    (
+        "SYSTEM FLUSH LOGS",
+        Rule::X6,
+        "the query log shows the deletions from a table without replication, and the writers of a table that is rebuilt",
     ),
 ];
 
@@ -263,9 +268,6 @@ async fn for_other_users(client: &Client, object: &PublicationCluster, operator:
             all.extend(for_copy_and_pause(&databases, user.as_deref(), operator));
         }
     }
-    if object.spec.access.iter().any(|entry| entry.rebuild_user.is_some()) {
-        all.push(for_query_log(operator));
-    }
     all
 }
 
@@ -288,7 +290,6 @@ pub fn for_rebuilds_with(
 ) -> Vec<Statement> {
     let databases = scopes(object);
     let mut all = for_copy_and_pause(&databases, Some(user), operator);
-    all.push(for_query_log(operator));
     if extras.backfill || extras.rebalance || extras.creates {
         all.extend(for_extras(&databases, Some(user), extras));
     }
@@ -316,11 +317,6 @@ fn for_copy_and_pause(databases: &[DatabaseScope], user: Option<&str>, operator:
         reason("SYSTEM SYNC REPLICA", Rule::Y2, "it waits until a replica has every block of a range"),
     ];
     [on_each(databases, user, &copies), on_each(databases, Some(operator), &pauses)].concat()
-}
-
-fn for_query_log(operator: &str) -> Statement {
-    let why = "a rebuild finds the newest writers and dropped parts in the query log";
-    grant(&[reason("SYSTEM FLUSH LOGS", Rule::Y9, why)], "*.*", Some(operator))
 }
 
 /// What a `rebuildUser` may do besides copying rows.

@@ -11,7 +11,8 @@ use crate::manifests::{CONTROL_DATABASE, DATABASE_PREFIX};
 fn grants(databases: &[DatabaseScope]) -> Vec<String> {
     let facade = TableName { database: CONTROL_DATABASE.to_owned(), table: CONTROL_TABLE_NAME.to_owned() };
     let grantee = Grantee { user: Some(PUBLISHER), databases, control_table: &facade };
-    statements(&Right::ALL, &grantee).into_iter().map(|statement| statement.sql).collect()
+    let flush = format!("GRANT SYSTEM FLUSH LOGS ON *.* TO `{PUBLISHER}`");
+    statements(&Right::ALL, &grantee).into_iter().map(|statement| statement.sql).chain([flush]).collect()
 }
 
 impl ClickHouseCluster {

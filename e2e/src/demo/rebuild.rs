@@ -102,8 +102,7 @@ pub async fn allow_with(env: &Environment, program: &Path) -> Result<()> {
         "stringData": {"username": USER, "password": password},
     }))
     .await?;
-    let is_needed =
-        |line: &str| line.starts_with("GRANT") && (line.contains("shop") || line.contains("FLUSH LOGS"));
+    let is_needed = |line: &str| line.starts_with("GRANT") && line.contains("shop");
     add_to_access(env, program, ("rebuildUser", json!({"secretRef": {"name": USER}})), is_needed).await
 }
 

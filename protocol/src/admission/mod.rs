@@ -6,6 +6,7 @@ pub mod activity;
 pub mod age;
 pub mod checks;
 mod convergence;
+pub mod deletions;
 pub mod distribution;
 mod layout;
 pub mod leftover;

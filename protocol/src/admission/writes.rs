@@ -10,7 +10,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::rule::Rule;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const STOP_WRITERS: &str = "To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and build a new candidate. To drop what they have written so far, create a new publication with discardWrites: true (--discard-writes).";
 const UNDO: &str = "To keep those rows, run `rebuild --undo`. To go back without them, create a new rollback with discardWrites: true (--hide-new-rows).";
@@ -22,6 +22,8 @@ const TIE: &str = "A table without replication has times in whole seconds. Build
 pub struct LastWrite {
     /// The table's UUID.
     pub uuid: String,
+    /// The UUID of the server that tells it.
+    pub server: String,
     /// The same on the replicas that share these rows.
     pub group: String,
     /// The partition's id.
@@ -31,9 +33,9 @@ pub struct LastWrite {
     pub transaction: Option<i64>,
     /// The transaction that last added parts, while the replication log has its entry. The log is cleaned, so no digest has this.
     pub commit: Option<i64>,
-    /// The highest block number or mutation version.
+    /// The highest block number or mutation version, also of a mutation that has yet to change a part.
     pub block: i64,
-    /// The Unix time of the oldest part that has this block. The write was no later.
+    /// The Unix time of the oldest part that has this block, or else of that mutation. The write was no later.
     pub seconds: i64,
     /// The highest block number, which no mutation raises.
     pub part_block: i64,
@@ -102,11 +104,14 @@ impl ProtectedSince {
 
 /// The last writes to the two tables of a publication.
 pub(crate) struct Writes<'a> {
-    created: &'a Creation,
+    /// When the candidate was created.
+    pub(crate) created: &'a Creation,
     /// If so, `created` is later than the candidate's creation.
     candidate_has_new_nodes: bool,
     live: Vec<&'a LastWrite>,
     candidate: Vec<&'a LastWrite>,
+    /// The partitions that the candidate has on some server, where the live table lacks them and Keeper shows no deletions.
+    lacking: BTreeSet<&'a str>,
     /// The publication that has made the live table what it still is.
     published: Option<&'a Load>,
     /// The positions of the live table when it was published.
@@ -136,6 +141,7 @@ impl<'a> Writes<'a> {
             candidate_has_new_nodes,
             live,
             candidate: last_writes(answer, &new),
+            lacking: lacking(answer, &old, &new),
             published,
             published_at,
         })
@@ -160,12 +166,7 @@ impl<'a> Writes<'a> {
     ) -> Result<(), Finding> {
         let Names { target, candidate, .. } = names;
         let (what, remedy) = match protected {
-            // The load of an overlapping refresh is meant to be replaced. A rebuild's copy has the rows of writers.
-            ProtectedSince::Candidate
-                if partitions.is_empty() && self.published.is_some_and(|load| load.rebuild.is_none()) =>
-            {
-                return Ok(());
-            }
+            ProtectedSince::Candidate if self.replaces_a_load(partitions) => return Ok(()),
             ProtectedSince::Candidate if self.candidate_has_new_nodes => {
                 let question = format!("whether {target} was written to after the candidate was created");
                 return Err(cannot_tell(Rule::X6, candidate, &question));
@@ -195,13 +196,29 @@ impl<'a> Writes<'a> {
         Err(refusal(target, &what, remedy))
     }
 
+    /// The partitions that a deletion may have emptied without a trace in Keeper or in the parts.
+    pub(crate) fn maybe_deleted(
+        &self,
+        protected: ProtectedSince,
+        partitions: &[String],
+    ) -> BTreeSet<&'a str> {
+        if protected != ProtectedSince::Candidate || self.replaces_a_load(partitions) {
+            return BTreeSet::new();
+        }
+        self.lacking.iter().copied().filter(|id| is_replaced(id, partitions)).collect()
+    }
+
+    /// The load of an overlapping refresh is meant to be replaced. A rebuild's copy has the rows of writers.
+    fn replaces_a_load(&self, partitions: &[String]) -> bool {
+        partitions.is_empty() && self.published.is_some_and(|load| load.rebuild.is_none())
+    }
+
     fn is_as_rebuilt(&self, rebuild: Digest) -> bool {
         self.published.is_some_and(|load| load.rebuild == Some(rebuild))
     }
 
     fn later_writes(&self, partitions: &[String]) -> Vec<&LastWrite> {
-        let is_whole = partitions.is_empty();
-        let replaced = self.live.iter().filter(|it| is_whole || partitions.contains(&it.partition));
+        let replaced = self.live.iter().filter(|it| is_replaced(&it.partition, partitions));
         replaced.copied().filter(|write| write.follows(self.created)).collect()
     }
 }
@@ -267,6 +284,25 @@ fn positions(writes: &[&LastWrite]) -> Positions {
 
 fn has_moved(before: &Positions, now: &Positions) -> bool {
     now.iter().any(|(group, position)| before.get(group) < Some(position))
+}
+
+fn is_replaced(id: &str, partitions: &[String]) -> bool {
+    partitions.is_empty() || partitions.iter().any(|listed| listed == id)
+}
+
+fn lacking<'a>(
+    answer: &'a Creations,
+    old: &[&GenerationIdentity],
+    new: &[&GenerationIdentity],
+) -> BTreeSet<&'a str> {
+    if answer.tables.iter().filter(|it| is_among(&it.uuid, old)).all(|it| it.transaction.is_some()) {
+        return BTreeSet::new();
+    }
+    let with_rows = |tables: &[&GenerationIdentity]| {
+        let filled = answer.writes.iter().filter(|it| it.has_rows && is_among(&it.uuid, tables));
+        BTreeSet::from_iter(filled.map(|it| (it.server.as_str(), it.partition.as_str())))
+    };
+    with_rows(new).difference(&with_rows(old)).map(|(_, partition)| *partition).collect()
 }
 
 fn is_among(uuid: &str, tables: &[&GenerationIdentity]) -> bool {

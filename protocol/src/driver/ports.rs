@@ -3,6 +3,7 @@
 use crate::admission::activity::ActivityAnswer;
 use crate::admission::age::Creations;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
+use crate::admission::deletions::{Deletions, DeletionsAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
@@ -106,6 +107,8 @@ pub trait Catalog {
     fn retained_sizes(&self, database: &str, target: &str) -> impl Future<Output = RetainedSizes> + Send;
     /// when these tables were created, each replica at its own endpoint.
     fn creations(&self, database: &str, tables: &[&str]) -> impl Future<Output = Creations> + Send;
+    /// flushes and reads the query log of each replica.
+    fn deletions(&self, ask: &DeletionsAsk) -> impl Future<Output = Deletions> + Send;
     /// Why the table's replication queue keeps failing, on the replicas that answer. It explains a wait, and decides nothing.
     fn queue_errors(&self, table: &TableName) -> impl Future<Output = Vec<QueueError>> + Send;
     /// Y: the tables of a rebuild, each replica at its own endpoint.

@@ -24,6 +24,7 @@ const CREATED: i64 = 20;
 fn write(table: u64, transaction: Option<i64>, block: i64, seconds: i64) -> LastWrite {
     let uuid = build::generation(table).uuid.to_string();
     LastWrite {
+        server: String::new(),
         group: uuid.clone(),
         uuid,
         partition: "all".into(),

@@ -3,6 +3,7 @@
 use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
+use publication_protocol::admission::deletions::{Deletions, DeletionsAsk};
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
@@ -81,6 +82,10 @@ pub trait FakeCatalog: Sync {
         ready(Creations::default())
     }
 
+    fn deletions(&self, _: &DeletionsAsk) -> impl Future<Output = Deletions> + Send {
+        ready(Deletions::default())
+    }
+
     fn queue_errors(&self, _: &TableName) -> impl Future<Output = Vec<QueueError>> + Send {
         ready(Vec::new())
     }
@@ -106,7 +111,7 @@ macro_rules! catalog_port {
     };
     ($fake:ty $(, $($parameters:tt)*)?) => {
         const _: () = {
-            use publication_protocol::admission::{activity, age, checks, distribution, preflight};
+            use publication_protocol::admission::{activity, age, checks, deletions, distribution, preflight};
             use publication_protocol::authority::local;
             use publication_protocol::driver::ports;
             use publication_protocol::observation::{database, replicas, partitions, rebuild, replication_queue};
@@ -127,6 +132,7 @@ macro_rules! catalog_port {
                     partitions(ask: &partitions::PartitionAsk) -> partitions::PartitionAnswer;
                     retained_sizes(database: &str, target: &str) -> preflight::RetainedSizes;
                     creations(database: &str, tables: &[&str]) -> age::Creations;
+                    deletions(ask: &deletions::DeletionsAsk) -> deletions::Deletions;
                     queue_errors(table: &sql::parse::TableName) -> Vec<replication_queue::QueueError>;
                     snapshot(ask: &rebuild::SnapshotRequest) -> rebuild::TableSnapshot;
                     sync(asks: &[local::SyncAsk]) -> Vec<local::LocalOutcome>;

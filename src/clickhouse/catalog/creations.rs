@@ -21,6 +21,16 @@ struct Partition {
     has_rows: bool,
 }
 
+/// The last unfinished mutation of a partition.
+#[derive(Deserialize)]
+struct Mutation {
+    table: String,
+    /// Empty for a plain table, whose mutations have one number for all partitions.
+    partition: String,
+    block: i64,
+    seconds: i64,
+}
+
 #[derive(Deserialize)]
 struct Node {
     parent: String,
@@ -43,6 +53,7 @@ struct ReplicaRow {
 /// What one replica shows of one table.
 struct Table<'a> {
     uuid: String,
+    server: String,
     defined_seconds: i64,
     /// The same on the replicas that share its rows.
     group: String,
@@ -91,6 +102,7 @@ impl Table<'_> {
         };
         let write = |(id, transaction): (&String, Option<i64>)| LastWrite {
             uuid: self.uuid.clone(),
+            server: self.server.clone(),
             group: self.group.clone(),
             partition: id.clone(),
             transaction: transaction.filter(|it| *it > 0),
@@ -124,7 +136,17 @@ pub(super) fn of_all(replicas: Vec<OfServer>, failures: Vec<(String, ReadFailure
 pub(super) fn of_replica(mut stack: Stack) -> Result<OfServer, ReadFailure> {
     let tables: Vec<(String, String, i64)> = stack.rows()?;
     let replicas: Vec<ReplicaRow> = stack.rows()?;
-    let partitions: Vec<Partition> = stack.rows()?;
+    let mut partitions: Vec<Partition> = stack.rows()?;
+    for mutation in stack.rows::<Mutation>()? {
+        let is_pending_in = |partition: &&mut Partition| {
+            partition.table == mutation.table
+                && (mutation.partition.is_empty() || mutation.partition == partition.id)
+                && partition.block < mutation.block
+        };
+        for partition in partitions.iter_mut().filter(is_pending_in) {
+            (partition.block, partition.seconds) = (mutation.block, mutation.seconds);
+        }
+    }
     let nodes: Vec<Node> = stack.rows()?;
     let own_entries =
         nodes.iter().flat_map(|node| replicas.iter().filter_map(|it| node.keeper_ahead.get(&it.name)));
@@ -135,6 +157,7 @@ pub(super) fn of_replica(mut stack: Stack) -> Result<OfServer, ReadFailure> {
             group: replica.map_or_else(|| format!("{}{uuid}", stack.server), |it| it.path.clone()),
             is_replicated: replica.is_some(),
             uuid,
+            server: stack.server.to_string(),
             defined_seconds,
             partitions: partitions.iter().filter(|it| it.table == name).collect(),
             nodes: if replica.is_some_and(|it| it.ensemble == "default") { &nodes } else { &[] },

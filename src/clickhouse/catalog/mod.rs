@@ -8,6 +8,7 @@ pub mod checkup;
 mod copies;
 mod creations;
 mod deadlines;
+mod deletions;
 mod distribution;
 mod first_reads;
 pub(crate) mod leftovers;
@@ -34,6 +35,7 @@ use futures::future::{join_all, try_join_all};
 use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
+use publication_protocol::admission::deletions::{Deletions, DeletionsAsk};
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use publication_protocol::admission::preflight::drop_limit::RetainedSizes;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
@@ -287,6 +289,10 @@ impl Catalog for ReplicaCatalog {
 
     async fn creations(&self, database: &str, tables: &[&str]) -> Creations {
         creations::read(&self.connection, database, tables).await
+    }
+
+    async fn deletions(&self, ask: &DeletionsAsk) -> Deletions {
+        deletions::read(&self.connection, ask).await
     }
 
     async fn queue_errors(&self, table: &TableName) -> Vec<QueueError> {

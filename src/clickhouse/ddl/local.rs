@@ -1,21 +1,25 @@
 //! Sends statements to single servers, each at most once.
 
 use super::DistributedDdl;
-use crate::clickhouse::sql::local as sql;
+use crate::clickhouse::sql::rebuild::logged;
+use crate::clickhouse::sql::{Sql, local as sql};
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::error::read_failure;
-use crate::clickhouse::transport::{Answer, OneShot, settings};
+use crate::clickhouse::transport::{Answer, Endpoint, OneShot, settings};
 use futures::future::join_all;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::sql::local::Local;
 use publication_protocol::types::identity::ServerUuid;
+use publication_protocol::types::server_error::{BAD_ARGUMENTS, SYNTAX_ERROR};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How much longer than the server's own wait its answer may take.
 const SYNC_GRACE: Duration = Duration::from_secs(5);
+/// The server itself gives up a flush after this time.
+pub(in crate::clickhouse) const FLUSH_WAIT: Duration = Duration::from_secs(180);
 
 impl DistributedDdl {
     /// Servers are addressed side by side. One server's statements go in order, and stop at the first that is not done.
@@ -68,6 +72,18 @@ pub(in crate::clickhouse) async fn sync(connection: &Connection, ask: &SyncAsk) 
     let Some(endpoint) = connection.endpoint_of(&ask.server).await else { return LocalOutcome::NotSent };
     let (statement, wait) = (sql::sync_replica(&ask.table), Duration::from_secs(ask.wait_seconds));
     outcome(&connection.one_shot(endpoint, &statement, settings::sync(wait), wait + SYNC_GRACE, None).await.0)
+}
+
+/// A server keeps the last seconds of its query log in memory.
+pub(in crate::clickhouse) async fn flush_logs(connection: &Connection, endpoint: &Endpoint) -> LocalOutcome {
+    let flush = |statement: Sql| async move {
+        outcome(&connection.one_shot(endpoint, &statement, Vec::new(), FLUSH_WAIT, None).await.0)
+    };
+    match flush(logged::flush_query_log()).await {
+        // 24.8 cannot flush a single log, and a server refuses one that it does not write.
+        LocalOutcome::Failed(SYNTAX_ERROR | BAD_ARGUMENTS) => flush(logged::flush_all_logs()).await,
+        other => other,
+    }
 }
 
 /// creates a replica of a table. That needs no permit: it publishes nothing, and its UUID makes a second one fail.

@@ -2,9 +2,9 @@
 
 use super::pinned;
 use super::rebuilder::{LONG, query_error};
-use crate::clickhouse::ddl::local::outcome;
+use crate::clickhouse::ddl::local::{FLUSH_WAIT, flush_logs, outcome};
 use crate::clickhouse::ddl::partitions::{permissions, settings_of_a_copy};
-use crate::clickhouse::sql::rebuild::{self as sql, logged, rows};
+use crate::clickhouse::sql::rebuild::{self as sql, rows};
 use crate::clickhouse::sql::{Sql, identity, workload};
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::settings;
@@ -19,8 +19,6 @@ use std::time::Duration;
 
 /// An ALTER that waits for a lock holds up a pause.
 const ALTER_WAIT: Duration = Duration::from_secs(10);
-/// The server itself gives up after this time.
-const FLUSH_WAIT: Duration = Duration::from_secs(180);
 
 /// A server gives these errors before it changes anything, if the session does not allow a part of the table's definition.
 const DEFINITION_REFUSED: [u32; 4] =
@@ -36,16 +34,7 @@ pub(super) struct Sender<'a> {
 impl Sender<'_> {
     pub(super) async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
         join_all(self.connection.endpoints().iter().map(|endpoint| async move {
-            let flush = |statement: Sql| async move {
-                let sent = self.connection.one_shot(endpoint, &statement, Vec::new(), FLUSH_WAIT, None).await;
-                outcome(&sent.0)
-            };
-            let flushed = match flush(logged::flush_query_log()).await {
-                // 24.8 cannot flush a single log, and a server refuses one that it does not write.
-                LocalOutcome::Failed(SYNTAX_ERROR | BAD_ARGUMENTS) => flush(logged::flush_all_logs()).await,
-                other => other,
-            };
-            (endpoint.label().to_owned(), flushed)
+            (endpoint.label().to_owned(), flush_logs(self.connection, endpoint).await)
         }))
         .await
     }

@@ -6,7 +6,7 @@ use super::{Inner, literal, literals};
 const BLOCK: &str = "greatest(max_block_number, toInt64(data_version))";
 const MODIFIED: &str = "toInt64(modification_time)";
 
-/// The tables, their Keeper paths, their partitions, and their nodes in Keeper. Only the last two change with a write.
+/// The tables, their Keeper paths, their partitions, their unfinished mutations, and their nodes in Keeper. Only the last three change with a write.
 /// Joins would cost the server more than these reads.
 ///
 /// Inactive parts count as writes, because they are older than what they were merged into. An entry of the replication log stands for
@@ -14,7 +14,7 @@ const MODIFIED: &str = "toInt64(modification_time)";
 ///
 /// An entry has the time by the clock of the replica that wrote it, and its node has the time by Keeper's. Their difference is read for
 /// each such replica. Only that replica may use it, because the entry's time is in its time zone.
-pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 4] {
+pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 5] {
     let [names, own] = ["name", "table"].map(|it| {
         format!("database = {} AND {it} IN ({})", literal(database), literals(tables.iter().copied()))
     });
@@ -28,6 +28,11 @@ pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 4
             "SELECT table, partition_id, max({BLOCK}), argMax({MODIFIED}, ({BLOCK}, -{MODIFIED})), minIfOrNull({MODIFIED}, active), \
              max(max_block_number), toBool(countIf(active AND rows > 0) > 0) \
              FROM system.parts WHERE {own} GROUP BY table, partition_id"
+        ),
+        format!(
+            "SELECT table, partition_id, max(number), toInt64(max(create_time)) FROM system.mutations \
+             ARRAY JOIN block_numbers.partition_id AS partition_id, block_numbers.number AS number \
+             WHERE {own} AND NOT is_done GROUP BY table, partition_id"
         ),
         // A server refuses an empty list of paths, so the root is always in it.
         format!(

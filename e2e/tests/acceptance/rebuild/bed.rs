@@ -74,8 +74,7 @@ impl Stage {
     pub async fn grant_besides(&self, option: &str) -> Result<()> {
         let args = ["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM, option];
         let printed = text(&run(self.env.control_plane.kubeconfig(), &args, "").await?);
-        let is_needed =
-            |line: &&str| line.contains(&self.database) || line.contains("FLUSH LOGS") || line.contains(USER);
+        let is_needed = |line: &&str| line.contains(&self.database) || line.contains(USER);
         for grant in printed.lines().filter(|line| line.starts_with("GRANT")).filter(is_needed) {
             self.env.cluster.sql_everywhere(grant).await?;
         }

@@ -1,5 +1,7 @@
 use super::*;
+use crate::admission::activity::RunningQuery;
 use crate::admission::age::{self, Creation, Creations};
+use crate::admission::deletions::{self, Deletion, Deletions};
 use crate::admission::new_table::{self, Place};
 use crate::admission::placed::{Located, appeared, shard_without_holder};
 use crate::admission::revalidation::{Revalidation, revalidate};
@@ -26,6 +28,7 @@ fn created(table: u32, transaction: i64, nodes_late_seconds: i64) -> Creation {
 fn written(table: u32, transaction: i64) -> LastWrite {
     LastWrite {
         uuid: generation(table).uuid.as_str().to_owned(),
+        server: String::new(),
         group: generation(table).zookeeper_path,
         partition: "all".into(),
         transaction: Some(transaction),
@@ -230,4 +233,34 @@ fn the_inner_table_of_a_view_is_no_target_of_a_swap() {
             "{target}"
         );
     }
+}
+
+// proves: X-6
+#[test]
+fn a_logged_deletion_counts_if_it_may_have_emptied_a_partition_of_the_candidate() {
+    let names = names();
+    let logged = |head: &str, partition: Option<&str>| Deletion {
+        query: RunningQuery {
+            database: names.database.clone(),
+            head: head.replace('@', &names.target),
+            ..RunningQuery::default()
+        },
+        partition: partition.map(str::to_owned),
+    };
+    let code = |answer: Deletions| deletions::judge(&names, &["7"].into(), &answer).err().map(|it| it.code);
+    for (deletion, refusal) in [
+        (logged("TRUNCATE @", None), Some(ErrorCode::Superseded)),
+        (logged("DELETE FROM @ WHERE ?", None), Some(ErrorCode::Superseded)),
+        (logged("ALTER TABLE @ DROP PARTITION ?", Some("7")), Some(ErrorCode::Superseded)),
+        (logged("ALTER TABLE @ DROP PARTITION ?", Some("8")), None),
+        (logged("ALTER TABLE other REPLACE PARTITION ? FROM @", Some("7")), None),
+    ] {
+        assert_eq!(
+            code(Deletions { statements: vec![deletion.clone()], ..Deletions::default() }),
+            refusal,
+            "{deletion:?}"
+        );
+    }
+    let unlogged = Deletions { unlogged: vec!["a".into()], ..Deletions::default() };
+    assert_eq!(code(unlogged), Some(ErrorCode::CapabilityMissing));
 }

@@ -3,6 +3,7 @@
 use crate::admission::activity::ActivityAnswer;
 use crate::admission::age::Creations;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
+use crate::admission::deletions::{Deletions, DeletionsAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use crate::authority::read::AuthorityRead;
@@ -29,6 +30,7 @@ pub enum Read {
     Preflight(PreflightAsk),
     Contents(ContentAsk),
     Creations(Names),
+    Deletions(DeletionsAsk),
     Snapshot(SnapshotRequest),
     Activity,
     /// [`Catalog::creations`] of these tables of a database.
@@ -49,6 +51,7 @@ pub enum Answer {
     Preflight(PreflightAnswer),
     Contents(ContentAsk, ContentAnswer),
     Creations(Creations),
+    Deletions(Deletions),
     Snapshot(TableSnapshot),
     Activity(ActivityAnswer),
     RetainedSizes(RetainedSizes),
@@ -76,6 +79,7 @@ impl Read {
                 let tables = Vec::from_iter(tables.iter().map(String::as_str));
                 Answer::Creations(catalog.creations(&database, &tables).await)
             }
+            Self::Deletions(ask) => Answer::Deletions(catalog.deletions(&ask).await),
             Self::Activity => Answer::Activity(catalog.activity().await),
             Self::RetainedSizes(names) => {
                 Answer::RetainedSizes(catalog.retained_sizes(&names.database, &names.target).await)
@@ -101,6 +105,7 @@ pub struct Facts {
     pub(super) deadlines: Option<PartitionAnswer>,
     pub(super) layouts: Option<LayoutAnswer>,
     pub(crate) creations: Option<Creations>,
+    pub(super) deletions: Option<Deletions>,
     /// The rows may have been counted before the replicas' health was read, so a count may be too low.
     pub(crate) are_unordered: bool,
     pub(super) misplaced_rows: Option<ScanAnswer>,
@@ -120,6 +125,7 @@ impl Facts {
             Answer::Partitions(partitions) => self.partitions = Some(partitions),
             Answer::Deadlines(deadlines) => self.deadlines = Some(deadlines),
             Answer::Creations(creations) => self.creations = Some(creations),
+            Answer::Deletions(deletions) => self.deletions = Some(deletions),
             Answer::Snapshot(snapshot) => self.snapshot = Some(snapshot),
             Answer::Activity(activity) => self.activity = Some(activity),
             Answer::RetainedSizes(sizes) => self.retained_sizes = Some(sizes),

@@ -5,6 +5,7 @@
 use super::{Examination, Examined, Facts, Purpose, Read, Stop, admission_ask};
 use crate::admission::activity::{self, ActivityAnswer};
 use crate::admission::checks::{self, ContentAsk, audit};
+use crate::admission::deletions::{self, DeletionsAsk};
 use crate::admission::distribution::{self, Distribution};
 use crate::admission::partitions::{self, is_a_target};
 use crate::admission::placed::{in_force, locate};
@@ -350,7 +351,14 @@ impl<'a> Examination<'a> {
         let Some(protected) = ProtectedSince::by(&self.intent.terms, &self.generations()) else {
             return Ok(());
         };
-        self.writes(names, tables)?.judge(protected, names, &self.intent.terms.partitions.list)?;
+        let (writes, partitions) = (self.writes(names, tables)?, &self.intent.terms.partitions.list);
+        writes.judge(protected, names, partitions)?;
+        let lacking = writes.maybe_deleted(protected, partitions);
+        if !lacking.is_empty() {
+            let ask = || DeletionsAsk { names: names.clone(), since_seconds: writes.created.seconds };
+            let answer = self.facts.deletions.as_ref().ok_or_else(|| Read::Deletions(ask()))?;
+            deletions::judge(names, &lacking, answer)?;
+        }
         // Nothing tells which partitions a running INSERT will reach.
         let writers = warnings.iter().filter(|it| it.is_about(Rule::N3) && !names.is_partial());
         pass_unless(writers.cloned().map(in_flight).collect())

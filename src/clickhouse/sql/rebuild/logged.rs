@@ -1,10 +1,11 @@
-//! Builds the SQL with which a rebuild reads `system.query_log` (Y-8, Y-9, Y-12).
+//! Builds the SQL that reads `system.query_log` (X-6, Y-8, Y-9, Y-12).
 
 use super::pieces::{among, policies};
 use crate::clickhouse::sql::activity::{HEAD, called};
 use crate::clickhouse::sql::{Inner, Sql, literal, preflight};
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::{Names, TOKEN_PREFIX};
 use publication_protocol::types::server_error::{
     QUERY_SLOT_ACQUISITION_TIMEOUT, SERVER_OVERLOADED, TABLE_UUID_MISMATCH, TOO_MANY_PARTS,
     TOO_MANY_SIMULTANEOUS_QUERIES,
@@ -42,6 +43,34 @@ pub(in crate::clickhouse) fn logs_queries(since_ms: u64) -> Inner {
     Inner(format!(
         "SELECT query_kind FROM system.query_log WHERE {} AND 'query_log' NOT IN ({filtered}) LIMIT 1",
         since(since_ms)
+    ))
+}
+
+/// Has a row if the log reaches back to the second of this time.
+pub(in crate::clickhouse) fn logged_before(ms: u64) -> Inner {
+    let time = format!("toDateTime({})", ms / 1_000);
+    Inner(format!(
+        "SELECT query_kind FROM system.query_log WHERE event_date <= toDate({time}) + 1 AND event_time <= {time} LIMIT 1"
+    ))
+}
+
+/// The commands that can empty a partition of the target, each with the partition's id if that is spelled out (X-6). A statement that
+/// has failed counts too, because it may only have timed out. That does not hold for the operator's own, whose effect it
+/// verifies. Within the first second, the log shows whether the candidate's CREATE came later.
+pub(in crate::clickhouse) fn deletions(names: &Names, since_ms: u64) -> Inner {
+    const COMMANDS: &str = r"(?i)\b(?:(?:DROP|DETACH|MOVE|REPLACE)\s+PART(?:ITION)?(?:\s+ID\s+'([^']+)|\s+([0-9]+))?|DELETE|TRUNCATE|(?:MODIFY|MATERIALIZE)\s+TTL)\b";
+    let (since, next_second) = (since(since_ms), since_ms / 1_000 + 1);
+    Inner(format!(
+        "SELECT place, head, part_id FROM (SELECT DISTINCT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
+         arrayJoin(arrayMap(found -> found[1] || found[2], extractAllGroupsVertical(query, {}))) AS part_id FROM system.query_log \
+         WHERE {since} AND query_kind NOT IN ('Select', 'Insert', 'Create') AND {} \
+         AND (exception_code = 0 OR NOT startsWith(log_comment, {})) \
+         AND event_time_microseconds >= (SELECT min(query_start_time_microseconds) FROM system.query_log \
+         WHERE {since} AND query_start_time <= toDateTime({next_second}) AND query_kind = 'Create' AND {}))",
+        literal(COMMANDS),
+        mentions(&names.target),
+        literal(TOKEN_PREFIX),
+        mentions(&names.candidate),
     ))
 }
 
