@@ -29,6 +29,10 @@
         <database>system</database>
         <table>query_log</table>
     </query_log>
+    <part_log>
+        <database>system</database>
+        <table>part_log</table>
+    </part_log>
     <!-- Two servers share a small machine with the whole node. -->
     <background_schedule_pool_size>16</background_schedule_pool_size>
     <asynchronous_metrics_update_period_s>60</asynchronous_metrics_update_period_s>

@@ -89,7 +89,7 @@ const NOT_ALWAYS_NEEDED: [(&str, Rule, &str); 3] = [
     (
         "SYSTEM FLUSH LOGS",
         Rule::X6,
-        "the query log shows the deletions from a table without replication, and the writers of a table that is rebuilt",
+        "the logs show the deletions from a table without replication, and the writers of a table that is rebuilt",
     ),
 ];
 

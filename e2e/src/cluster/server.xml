@@ -16,12 +16,17 @@
         <users_without_row_policies_can_read_rows>true</users_without_row_policies_can_read_rows>
     </access_control_improvements>
 
-    <!-- Tests flush it when they read it. -->
+    <!-- Tests flush these when they read them. -->
     <query_log>
         <database>system</database>
         <table>query_log</table>
         <flush_interval_milliseconds>600000</flush_interval_milliseconds>
     </query_log>
+    <part_log>
+        <database>system</database>
+        <table>part_log</table>
+        <flush_interval_milliseconds>600000</flush_interval_milliseconds>
+    </part_log>
 
     <!-- A server that answers has loaded its tables. -->
     <async_load_databases>false</async_load_databases>

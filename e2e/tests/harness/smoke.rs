@@ -150,11 +150,6 @@ async fn reading_the_query_log_flushes_others(lane: Lane) -> bool {
     let work = WorkDir::new("logs").unwrap();
     let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
     let spec = ClusterSpec::new(1, zookeeper.address(), work.path()).unwrap();
-    let settings = spec.members[0].dir.join("config.d");
-    let part_log = "<clickhouse><part_log><database>system</database><table>part_log</table>\
-                    <flush_interval_milliseconds>600000</flush_interval_milliseconds></part_log></clickhouse>";
-    std::fs::create_dir_all(&settings).unwrap();
-    std::fs::write(settings.join("part_log.xml"), part_log).unwrap();
     let cluster = ClickHouseCluster::start_spec(spec, lane).await.unwrap();
     let member = cluster.member(0).unwrap();
     for table in ["first", "second"] {

@@ -42,6 +42,7 @@ fn config(home: &Path, zookeeper: &str, port: u16, shard: usize, shards: usize) 
             <tcp_port>{port}</tcp_port>
             <remote_servers><{CLUSTER}>{members}</{CLUSTER}></remote_servers>
             <query_log><table>query_log</table><flush_interval_milliseconds>600000</flush_interval_milliseconds></query_log>
+            <part_log><table>part_log</table><flush_interval_milliseconds>600000</flush_interval_milliseconds></part_log>
             <query_cache><max_size_in_bytes>0</max_size_in_bytes></query_cache>
             <custom_local_disks_base_directory>{home}/</custom_local_disks_base_directory>
         </clickhouse>",

@@ -1,22 +1,28 @@
-//! whether rows were deleted from the live table that the candidate would bring back.
+//! whether a partition of the live table was emptied, whose rows the candidate would bring back.
 //!
 //! Keeper remembers a deletion from a replicated table. In any other table, one that empties a partition leaves no part behind, so only
-//! the query log shows it.
+//! `system.part_log` shows it.
 
-use super::activity::{RunningQuery, altered};
 use super::read_failures;
 use crate::observation::failure::ReadFailure;
-use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::rule::Rule;
+use serde::Deserialize;
 use std::collections::BTreeSet;
 
-const LOAD_AGAIN: &str = "Build a new candidate. To publish this one anyway, create a new publication with discardWrites: true (--discard-writes).";
-const TURN_THE_LOG_ON: &str = "Turn on query_log in the server's configuration, and build a new candidate. If nobody has deleted rows since this one was created, create a new publication with discardWrites: true (--discard-writes).";
+const LOAD_AGAIN: &str = "Build a new candidate without the deleted rows. To publish this one anyway, create a new publication with discardWrites: true (--discard-writes).";
+const TURN_THE_LOGS_ON: &str = "Turn on part_log and query_log on every server, and build a new candidate. If nobody has deleted rows since this one was created, create a new publication with discardWrites: true (--discard-writes).";
 
-/// Asks for the statements that may have deleted rows of the target since the candidate was created.
+/// A partition in which a server has rows of the candidate, and none of the live table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Lacking<'a> {
+    pub(crate) server: &'a str,
+    pub(crate) partition: &'a str,
+}
+
+/// Asks what has happened to the parts of the live table since the candidate was created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeletionsAsk {
     pub names: Names,
@@ -24,49 +30,70 @@ pub struct DeletionsAsk {
     pub since_seconds: i64,
 }
 
-/// What the query logs of all servers show.
+/// What the part logs show.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Deletions {
-    /// They mention the target's name, and may still be about another table.
-    pub statements: Vec<Deletion>,
-    /// The endpoints whose log is off or filtered, or began later.
-    pub unlogged: Vec<String>,
+    /// Only those that reach back to the load of the candidate, and that no row policy filters.
+    pub logs: Vec<PartLog>,
     /// Endpoints that gave nothing, with why.
     pub failures: Vec<(String, ReadFailure)>,
 }
 
-/// One command of a logged statement.
+/// What one server has logged about the live table.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Deletion {
-    pub query: RunningQuery,
-    /// The partition's id, if the command spells it out. Otherwise the command counts for every partition.
-    pub partition: Option<String>,
+pub struct PartLog {
+    /// The server's UUID.
+    pub server: String,
+    pub partitions: Vec<LoggedPartition>,
 }
 
-/// `lacking` are the partitions in which the candidate has rows, and the live table has none.
-pub(crate) fn judge(names: &Names, lacking: &BTreeSet<&str>, answer: &Deletions) -> Result<(), Finding> {
-    let Names { database, target, candidate, .. } = names;
-    let table = TableName { database: database.clone(), table: target.clone() };
-    let has_emptied_one = |deletion: &Deletion| {
-        altered(&deletion.query).as_ref() == Some(&table)
-            && deletion.partition.as_deref().is_none_or(|id| lacking.contains(id))
-    };
-    if answer.statements.iter().any(has_emptied_one) {
-        let message = format!(
-            "target: {target} had rows deleted after {candidate} was created, and the candidate could bring them back"
-        );
-        return Err(Rule::X6.blocks(ErrorCode::Superseded, message).remedied(LOAD_AGAIN));
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+pub struct LoggedPartition {
+    pub id: String,
+    /// Since the candidate was created, a statement or a mutation has made a part. A DROP or a TRUNCATE makes an empty one.
+    pub was_written: bool,
+    /// Since then, the server has removed a part from its disk.
+    pub has_lost_a_part: bool,
+    /// The last part that was made has no rows.
+    pub ends_with_an_empty_part: bool,
+}
+
+impl LoggedPartition {
+    /// A MOVE or a REPLACE only removes parts. So does the cleanup after a TTL or an earlier deletion, but an empty part precedes that.
+    fn was_emptied(&self) -> bool {
+        self.was_written || (self.has_lost_a_part && !self.ends_with_an_empty_part)
+    }
+}
+
+pub(crate) fn judge(
+    names: &Names,
+    lacking: &BTreeSet<Lacking<'_>>,
+    answer: &Deletions,
+) -> Result<(), Finding> {
+    let Names { target, candidate, .. } = names;
+    for PartLog { server, partitions } in &answer.logs {
+        let is_lacking = |it: &&LoggedPartition| lacking.contains(&Lacking { server, partition: &it.id });
+        if let Some(LoggedPartition { id, .. }) =
+            partitions.iter().filter(is_lacking).find(|it| it.was_emptied())
+        {
+            let message = format!(
+                "target: partition {id} of {target} was emptied after {candidate} was created, and the candidate could bring its rows back"
+            );
+            return Err(Rule::X6.blocks(ErrorCode::Superseded, message).remedied(LOAD_AGAIN));
+        }
     }
     if let Some((server, _)) = answer.failures.iter().find(|(_, why)| *why == ReadFailure::AccessDenied) {
         let message = format!(
-            "grants: on {server} the operator's user needs SYSTEM FLUSH LOGS ON *.* and SELECT ON system.query_log, to look for deletions from {target}"
+            "grants: on {server} the operator's user needs SYSTEM FLUSH LOGS ON *.* and SELECT ON system.*, to look for deletions from {target}"
         );
         return Err(Rule::X6.blocks(ErrorCode::AccessDenied, message));
     }
     read_failures(&answer.failures).map_or(Ok(()), Err)?;
-    let Some(server) = answer.unlogged.first() else { return Ok(()) };
+    if lacking.iter().all(|it| answer.logs.iter().any(|log| log.server == it.server)) {
+        return Ok(());
+    }
     let message = format!(
-        "target: on {server}, system.query_log does not cover the time since {candidate} was created, so the operator cannot tell whether rows of {target} were deleted"
+        "target: a server lacks system.part_log or system.query_log, or has not logged the load of {candidate}, so the operator cannot tell whether rows of {target} were deleted since"
     );
-    Err(Rule::X6.blocks(ErrorCode::CapabilityMissing, message).remedied(TURN_THE_LOG_ON))
+    Err(Rule::X6.blocks(ErrorCode::CapabilityMissing, message).remedied(TURN_THE_LOGS_ON))
 }

@@ -1,6 +1,7 @@
 //! X-6, G-7: whether rows were written to the live table, or to the old one, that a publication would discard.
 
 use super::age::{Creation, Creations, cannot_tell};
+use super::deletions::Lacking;
 use super::{Terms, read_failures};
 use crate::observation::generation::GenerationIdentity;
 use crate::record::{Load, OldTable, Positions, Record, ReplicaTables, Retained, Watch};
@@ -110,8 +111,8 @@ pub(crate) struct Writes<'a> {
     candidate_has_new_nodes: bool,
     live: Vec<&'a LastWrite>,
     candidate: Vec<&'a LastWrite>,
-    /// The partitions that the candidate has on some server, where the live table lacks them and Keeper shows no deletions.
-    lacking: BTreeSet<&'a str>,
+    /// Empty if Keeper shows the deletions from the live table.
+    lacking: BTreeSet<Lacking<'a>>,
     /// The publication that has made the live table what it still is.
     published: Option<&'a Load>,
     /// The positions of the live table when it was published.
@@ -201,11 +202,11 @@ impl<'a> Writes<'a> {
         &self,
         protected: ProtectedSince,
         partitions: &[String],
-    ) -> BTreeSet<&'a str> {
+    ) -> BTreeSet<Lacking<'a>> {
         if protected != ProtectedSince::Candidate || self.replaces_a_load(partitions) {
             return BTreeSet::new();
         }
-        self.lacking.iter().copied().filter(|id| is_replaced(id, partitions)).collect()
+        self.lacking.iter().copied().filter(|it| is_replaced(it.partition, partitions)).collect()
     }
 
     /// The load of an overlapping refresh is meant to be replaced. A rebuild's copy has the rows of writers.
@@ -294,15 +295,15 @@ fn lacking<'a>(
     answer: &'a Creations,
     old: &[&GenerationIdentity],
     new: &[&GenerationIdentity],
-) -> BTreeSet<&'a str> {
+) -> BTreeSet<Lacking<'a>> {
     if answer.tables.iter().filter(|it| is_among(&it.uuid, old)).all(|it| it.transaction.is_some()) {
         return BTreeSet::new();
     }
     let with_rows = |tables: &[&GenerationIdentity]| {
         let filled = answer.writes.iter().filter(|it| it.has_rows && is_among(&it.uuid, tables));
-        BTreeSet::from_iter(filled.map(|it| (it.server.as_str(), it.partition.as_str())))
+        BTreeSet::from_iter(filled.map(|it| Lacking { server: &it.server, partition: &it.partition }))
     };
-    with_rows(new).difference(&with_rows(old)).map(|(_, partition)| *partition).collect()
+    with_rows(new).difference(&with_rows(old)).copied().collect()
 }
 
 fn is_among(uuid: &str, tables: &[&GenerationIdentity]) -> bool {

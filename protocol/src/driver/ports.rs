@@ -107,7 +107,7 @@ pub trait Catalog {
     fn retained_sizes(&self, database: &str, target: &str) -> impl Future<Output = RetainedSizes> + Send;
     /// when these tables were created, each replica at its own endpoint.
     fn creations(&self, database: &str, tables: &[&str]) -> impl Future<Output = Creations> + Send;
-    /// flushes and reads the query log of each replica.
+    /// flushes and reads the part log of each replica.
     fn deletions(&self, ask: &DeletionsAsk) -> impl Future<Output = Deletions> + Send;
     /// Why the table's replication queue keeps failing, on the replicas that answer. It explains a wait, and decides nothing.
     fn queue_errors(&self, table: &TableName) -> impl Future<Output = Vec<QueueError>> + Send;

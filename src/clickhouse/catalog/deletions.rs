@@ -1,57 +1,36 @@
-//! reads from the query logs which statements may have deleted rows of a target.
+//! reads from the part logs which partitions of a target were emptied.
 
 use crate::clickhouse::ddl::local::flush_logs;
 use crate::clickhouse::sql::rebuild::logged;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::admission::activity::RunningQuery;
-use publication_protocol::admission::deletions::{Deletion, Deletions, DeletionsAsk};
+use publication_protocol::admission::deletions::{Deletions, DeletionsAsk, PartLog};
 use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::types::server_error::ACCESS_DENIED;
 
 pub(super) async fn read(connection: &Connection, ask: &DeletionsAsk) -> Deletions {
-    let one = |endpoint| async move { Ok((endpoint, of_server(connection, endpoint, ask).await?)) };
-    let (servers, failures) = connection.at_each(one).await;
-    let mut found = Deletions { failures, ..Deletions::default() };
-    for (endpoint, statements) in servers {
-        match statements {
-            Some(statements) => found.statements.extend(statements),
-            None => found.unlogged.push(endpoint.label().to_owned()),
-        }
-    }
-    found
+    let (logs, failures) = connection.at_each(|endpoint| of_server(connection, endpoint, ask)).await;
+    Deletions { logs: logs.into_iter().flatten().collect(), failures }
 }
 
-/// None if the server's log does not cover that time.
+/// None if the server has not logged the load of the candidate.
 async fn of_server(
     connection: &Connection,
     endpoint: &Endpoint,
     ask: &DeletionsAsk,
-) -> Result<Option<Vec<Deletion>>, ReadFailure> {
-    match flush_logs(connection, endpoint).await {
+) -> Result<Option<PartLog>, ReadFailure> {
+    match flush_logs(connection, endpoint, "part_log, query_log").await {
         LocalOutcome::Done => {}
         LocalOutcome::Failed(ACCESS_DENIED) => return Err(ReadFailure::AccessDenied),
         _ => return Err(ReadFailure::Unavailable),
     }
-    let since_ms = ask.since_seconds.cast_unsigned() * 1_000;
-    let reads = [
-        logged::logged_before(since_ms),
-        logged::logs_queries(since_ms),
-        logged::deletions(&ask.names, since_ms),
-    ];
-    let mut stack = match Stack::read(connection, endpoint, &reads).await {
+    let mut stack = match Stack::read(connection, endpoint, &logged::deletions(ask)).await {
         Err(ReadFailure::NoTable) => return Ok(None),
         read => read?,
     };
-    let (earlier, later) = (stack.rows::<(String,)>()?, stack.rows::<(String,)>()?);
-    if earlier.is_empty() || later.is_empty() {
-        return Ok(None);
-    }
-    let deletion = |(database, head, partition): (String, String, String)| Deletion {
-        query: RunningQuery { database, head, ..RunningQuery::default() },
-        partition: Some(partition).filter(|id| !id.is_empty()),
-    };
-    Ok(Some(stack.rows()?.into_iter().map(deletion).collect()))
+    let has_the_load = !stack.rows::<(String,)>()?.is_empty();
+    let log = PartLog { server: stack.server.to_string(), partitions: stack.rows()? };
+    Ok(has_the_load.then_some(log))
 }

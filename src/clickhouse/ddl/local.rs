@@ -74,12 +74,16 @@ pub(in crate::clickhouse) async fn sync(connection: &Connection, ask: &SyncAsk) 
     outcome(&connection.one_shot(endpoint, &statement, settings::sync(wait), wait + SYNC_GRACE, None).await.0)
 }
 
-/// A server keeps the last seconds of its query log in memory.
-pub(in crate::clickhouse) async fn flush_logs(connection: &Connection, endpoint: &Endpoint) -> LocalOutcome {
+/// A server keeps the last seconds of its logs in memory. `logs` has their names, with commas.
+pub(in crate::clickhouse) async fn flush_logs(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    logs: &str,
+) -> LocalOutcome {
     let flush = |statement: Sql| async move {
         outcome(&connection.one_shot(endpoint, &statement, Vec::new(), FLUSH_WAIT, None).await.0)
     };
-    match flush(logged::flush_query_log()).await {
+    match flush(logged::flush(logs)).await {
         // 24.8 cannot flush a single log, and a server refuses one that it does not write.
         LocalOutcome::Failed(SYNTAX_ERROR | BAD_ARGUMENTS) => flush(logged::flush_all_logs()).await,
         other => other,

@@ -34,7 +34,7 @@ pub(super) struct Sender<'a> {
 impl Sender<'_> {
     pub(super) async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
         join_all(self.connection.endpoints().iter().map(|endpoint| async move {
-            (endpoint.label().to_owned(), flush_logs(self.connection, endpoint).await)
+            (endpoint.label().to_owned(), flush_logs(self.connection, endpoint, "query_log").await)
         }))
         .await
     }

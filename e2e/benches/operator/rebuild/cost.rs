@@ -13,8 +13,6 @@ use crate::figures::{Figure, ms};
 /// The processor time in a row of either log.
 pub const CPU_MS: &str =
     "(ProfileEvents['UserTimeMicroseconds'] + ProfileEvents['SystemTimeMicroseconds']) / 1000";
-const PART_LOG: &str = "<part_log><database>system</database><table>part_log</table>\
-    <flush_interval_milliseconds>600000</flush_interval_milliseconds></part_log>";
 const PROFILE_EVENTS: &str = "<clickhouse><profiles><default><log_profile_events>1</log_profile_events></default></profiles></clickhouse>";
 /// A replicated table looks for a merge after each insert and each merge, so it has found none if it rests this long.
 const QUIET: Duration = Duration::from_millis(1_500);
@@ -24,7 +22,6 @@ pub async fn enable_logs(env: &mut Environment) -> Result<()> {
     for index in 0..env.cluster.members.len() {
         let member = env.cluster.member(index)?;
         member.spec.add_file("users.d/profile_events.xml", PROFILE_EVENTS)?;
-        member.configure(PART_LOG).await?;
         env.kill_member(index).await?;
         env.restart_member(index).await?;
     }

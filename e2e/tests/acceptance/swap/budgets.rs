@@ -18,12 +18,12 @@ pub const CASES: &[Case] = &[
     case("budget_of_a_small_rebuild", 2, |s| Box::pin(within(s, SMALL_REBUILD, small_rebuild))),
 ];
 
-/// The look into the old table takes 6 queries and 26 clauses: each replica's running inserts twice, and its last writes (G-7).
-const ALONE: Cost = Cost { queries: 46, clauses: 162 };
+/// The look into the old table takes 6 queries and 28 clauses: each replica's running inserts twice, and its last writes (G-7).
+const ALONE: Cost = Cost { queries: 46, clauses: 168 };
 /// The same, and the upkeep reads the size of each table that is kept by default.
 const IN_A_CROWD: Cost = Cost { queries: 56, clauses: 185 };
 /// Each preflight of its publication also looks for detached parts, and each survey reads the servers' table settings.
-const SMALL_REBUILD: Cost = Cost { queries: 230, clauses: 733 };
+const SMALL_REBUILD: Cost = Cost { queries: 230, clauses: 735 };
 
 const CROWD: usize = 40;
 const ROWS: u64 = 1_000;

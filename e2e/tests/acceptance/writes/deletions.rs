@@ -1,11 +1,11 @@
 //! X-6: a deletion from a plain table leaves no part, and a candidate from before it would bring the rows back.
 
-use super::{build, candidate, ends, has_ids, publish, says};
+use super::{KEYS, build, candidate, ends, has_ids, publish, says};
 use crate::partitions::grant;
 use crate::publish::desk::{Desk, rows};
 use crate::stage::Stage;
 use publication_e2e::Result;
-use publication_e2e::cluster::PUBLISHER;
+use publication_e2e::cluster::{COLUMNS, PUBLISHER};
 use publication_e2e::manifests::Publication;
 
 /// Makes the live table anew with the ids 1 and 1001, and then a candidate that has the id 1.
@@ -29,7 +29,7 @@ pub async fn refused(s: &mut Stage) -> Result<()> {
     build(s, "archive", &[]).await?;
     for (suffix, statement, left) in [
         ("pub_1", "ALTER TABLE {db}.orders DROP PARTITION 0", "1001"),
-        ("pub_2", "/* nightly */ truncate {db}.orders", ""),
+        ("pub_2", "TRUNCATE {db}.orders SETTINGS log_queries = 0", ""),
         ("pub_3", "ALTER TABLE {db}.orders DELETE WHERE 1 SETTINGS mutations_sync = 1", ""),
         ("pub_4", "ALTER TABLE {db}.orders MOVE PARTITION ID '0' TO TABLE {db}.archive", "1001"),
         ("part_5", "ALTER TABLE {db}.orders DROP PARTITION 1, DROP PARTITION '0'", ""),
@@ -37,7 +37,7 @@ pub async fn refused(s: &mut Stage) -> Result<()> {
         let publication = loaded(s, suffix).await?;
         delete(s, statement).await?;
         let failed = publish(s, &publication, "Failed", "SUPERSEDED").await?;
-        says(&failed["status"]["error"], "had rows deleted after")?;
+        says(&failed["status"]["error"], "partition 0 of orders was emptied after")?;
         has_ids(s, "orders", left).await?;
     }
     Ok(())
@@ -53,18 +53,25 @@ pub async fn pending(s: &mut Stage) -> Result<()> {
     has_ids(s, "orders", "1001").await
 }
 
-/// These deletions came first, or concern other rows.
+/// These deletions came first, concern other rows, or are the work of a TTL.
 // proves: X-6
 pub async fn unrelated(s: &mut Stage) -> Result<()> {
     grant(s).await?;
     build(s, "orders", &[1001, 2001, 3001]).await?;
     let publication = candidate(s, "part_1", 1).await?;
-    build(s, "orders_archive", &[1]).await?;
-    s.on_first("ALTER TABLE {db}.orders_archive REPLACE PARTITION 2 FROM {db}.orders").await?;
-    s.on_first("TRUNCATE TABLE {db}.orders_archive").await?;
-    delete(s, "ALTER TABLE {db}.orders DROP PARTITION 2, DROP PARTITION ID '3'").await?;
+    delete(s, "ALTER TABLE {db}.orders DROP PARTITION tuple(intDiv(2001, 1000))").await?;
+    delete(s, "ALTER TABLE {db}.orders DELETE WHERE id > 3000 SETTINGS mutations_sync = 1").await?;
     publish(s, &publication, "Succeeded", "").await?;
     has_ids(s, "orders", "1 1001").await?;
+
+    s.on_first("DROP TABLE {db}.orders SYNC").await?;
+    s.merge_tree("orders", COLUMNS, "", &format!("{KEYS} TTL toDateTime(id)")).await?;
+    s.on_first("SYSTEM STOP MERGES {db}.orders").await?;
+    s.on_first("INSERT INTO {db}.orders (id) VALUES (1)").await?;
+    let publication = candidate(s, "pub_2", 2).await?;
+    s.on_first("SYSTEM START MERGES {db}.orders").await?;
+    delete(s, "OPTIMIZE TABLE {db}.orders FINAL").await?;
+    publish(s, &publication, "Succeeded", "").await?;
 
     let desk = Desk::new(s).await?;
     for _ in 0..3 {
@@ -87,10 +94,9 @@ pub async fn without_the_log(s: &mut Stage) -> Result<()> {
     s.spoilt = true;
     let publication = loaded(s, "pub_2").await?;
     delete(s, "ALTER TABLE {db}.orders DROP PARTITION 0").await?;
-    s.next_second().await?;
     s.on_first("SYSTEM FLUSH LOGS").await?;
-    s.on_first("TRUNCATE TABLE system.query_log").await?;
+    s.on_first("TRUNCATE TABLE system.part_log").await?;
     let blocked = publish(s, &publication, "Blocked", "CAPABILITY_MISSING").await?;
-    says(&blocked["status"]["error"], "system.query_log")?;
+    says(&blocked["status"]["error"], "system.part_log")?;
     has_ids(s, "orders", "1001").await
 }

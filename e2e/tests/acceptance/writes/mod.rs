@@ -34,7 +34,7 @@ const CASES: &[Case] = &[
     case("deletion_from_a_plain_table_is_a_write", ONE_SERVER, |s| Box::pin(deletions::refused(s))),
     case("deletion_that_is_pending_is_a_write", ONE_SERVER, |s| Box::pin(deletions::pending(s))),
     case("deletion_of_other_rows_is_no_write", ONE_SERVER, |s| Box::pin(deletions::unrelated(s))),
-    case("deletion_needs_the_query_log", ONE_SERVER, |s| Box::pin(deletions::without_the_log(s))),
+    case("deletion_needs_the_part_log", ONE_SERVER, |s| Box::pin(deletions::without_the_log(s))),
     case("delay_gives_no_writer_an_error", 2, |s| Box::pin(partitions::other_writers(s))),
     case("delay_is_taken_away_after_a_kill", 2, |s| Box::pin(partitions::own_settings(s))),
     case("delay_waits_for_a_query_that_escapes_it", 2, |s| Box::pin(partitions::escaping_query(s))),

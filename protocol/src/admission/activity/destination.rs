@@ -49,12 +49,10 @@ pub(crate) fn after_destination(query: &RunningQuery) -> Vec<Token> {
     rest.to_vec()
 }
 
-/// The table of an ALTER, a TRUNCATE or a DELETE.
+/// The table of an ALTER or a TRUNCATE.
 pub(crate) fn altered(query: &RunningQuery) -> Option<TableName> {
     let tokens = lex(&query.head);
-    let rest = strip(&tokens, &["DELETE", "FROM"])
-        .or(after(&tokens, &["TABLE"]))
-        .or(strip(&tokens, &["TRUNCATE"]))?;
+    let rest = after(&tokens, &["TABLE"]).or(strip(&tokens, &["TRUNCATE"]))?;
     table(strip(rest, &["IF", "EXISTS"]).unwrap_or(rest), &query.database)
 }
 

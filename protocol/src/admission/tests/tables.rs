@@ -1,7 +1,6 @@
 use super::*;
-use crate::admission::activity::RunningQuery;
 use crate::admission::age::{self, Creation, Creations};
-use crate::admission::deletions::{self, Deletion, Deletions};
+use crate::admission::deletions::{self, Deletions, Lacking, LoggedPartition, PartLog};
 use crate::admission::new_table::{self, Place};
 use crate::admission::placed::{Located, appeared, shard_without_holder};
 use crate::admission::revalidation::{Revalidation, revalidate};
@@ -237,30 +236,20 @@ fn the_inner_table_of_a_view_is_no_target_of_a_swap() {
 
 // proves: X-6
 #[test]
-fn a_logged_deletion_counts_if_it_may_have_emptied_a_partition_of_the_candidate() {
-    let names = names();
-    let logged = |head: &str, partition: Option<&str>| Deletion {
-        query: RunningQuery {
-            database: names.database.clone(),
-            head: head.replace('@', &names.target),
-            ..RunningQuery::default()
-        },
-        partition: partition.map(str::to_owned),
-    };
-    let code = |answer: Deletions| deletions::judge(&names, &["7"].into(), &answer).err().map(|it| it.code);
-    for (deletion, refusal) in [
-        (logged("TRUNCATE @", None), Some(ErrorCode::Superseded)),
-        (logged("DELETE FROM @ WHERE ?", None), Some(ErrorCode::Superseded)),
-        (logged("ALTER TABLE @ DROP PARTITION ?", Some("7")), Some(ErrorCode::Superseded)),
-        (logged("ALTER TABLE @ DROP PARTITION ?", Some("8")), None),
-        (logged("ALTER TABLE other REPLACE PARTITION ? FROM @", Some("7")), None),
+fn a_deletion_counts_if_it_has_emptied_a_partition_of_the_candidate() {
+    let untouched = || LoggedPartition { id: "7".into(), ..LoggedPartition::default() };
+    let dropped = || LoggedPartition { was_written: true, ends_with_an_empty_part: true, ..untouched() };
+    let moved = || LoggedPartition { has_lost_a_part: true, ..untouched() };
+    for (what, server, partition, code) in [
+        ("dropped", "a", dropped(), Some(ErrorCode::Superseded)),
+        ("moved", "a", moved(), Some(ErrorCode::Superseded)),
+        ("expired", "a", LoggedPartition { ends_with_an_empty_part: true, ..moved() }, None),
+        ("another partition", "a", LoggedPartition { id: "8".into(), ..dropped() }, None),
+        ("only another server has a log", "b", untouched(), Some(ErrorCode::CapabilityMissing)),
     ] {
-        assert_eq!(
-            code(Deletions { statements: vec![deletion.clone()], ..Deletions::default() }),
-            refusal,
-            "{deletion:?}"
-        );
+        let logs = vec![PartLog { server: server.into(), partitions: vec![partition] }];
+        let lacking = [Lacking { server: "a", partition: "7" }].into();
+        let judged = deletions::judge(&names(), &lacking, &Deletions { logs, failures: Vec::new() });
+        assert_eq!(judged.err().map(|it| it.code), code, "{what}");
     }
-    let unlogged = Deletions { unlogged: vec!["a".into()], ..Deletions::default() };
-    assert_eq!(code(unlogged), Some(ErrorCode::CapabilityMissing));
 }

@@ -1,11 +1,11 @@
-//! Builds the SQL that reads `system.query_log` (X-6, Y-8, Y-9, Y-12).
+//! Builds the SQL that reads the servers' logs (X-6, Y-8, Y-9, Y-12).
 
 use super::pieces::{among, policies};
 use crate::clickhouse::sql::activity::{HEAD, called};
 use crate::clickhouse::sql::{Inner, Sql, literal, preflight};
+use publication_protocol::admission::deletions::DeletionsAsk;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
-use publication_protocol::types::identity::{Names, TOKEN_PREFIX};
 use publication_protocol::types::server_error::{
     QUERY_SLOT_ACQUISITION_TIMEOUT, SERVER_OVERLOADED, TABLE_UUID_MISMATCH, TOO_MANY_PARTS,
     TOO_MANY_SIMULTANEOUS_QUERIES,
@@ -46,37 +46,48 @@ pub(in crate::clickhouse) fn logs_queries(since_ms: u64) -> Inner {
     ))
 }
 
-/// Has a row if the log reaches back to the second of this time.
-pub(in crate::clickhouse) fn logged_before(ms: u64) -> Inner {
-    let time = format!("toDateTime({})", ms / 1_000);
-    Inner(format!(
-        "SELECT query_kind FROM system.query_log WHERE event_date <= toDate({time}) + 1 AND event_time <= {time} LIMIT 1"
-    ))
-}
-
-/// The commands that can empty a partition of the target, each with the partition's id if that is spelled out (X-6). A statement that
-/// has failed counts too, because it may only have timed out. That does not hold for the operator's own, whose effect it
-/// verifies. Within the first second, the log shows whether the candidate's CREATE came later.
-pub(in crate::clickhouse) fn deletions(names: &Names, since_ms: u64) -> Inner {
-    const COMMANDS: &str = r"(?i)\b(?:(?:DROP|DETACH|MOVE|REPLACE)\s+PART(?:ITION)?(?:\s+ID\s+'([^']+)|\s+([0-9]+))?|DELETE|TRUNCATE|(?:MODIFY|MATERIALIZE)\s+TTL)\b";
-    let (since, next_second) = (since(since_ms), since_ms / 1_000 + 1);
-    Inner(format!(
-        "SELECT place, head, part_id FROM (SELECT DISTINCT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
-         arrayJoin(arrayMap(found -> found[1] || found[2], extractAllGroupsVertical(query, {}))) AS part_id FROM system.query_log \
-         WHERE {since} AND query_kind NOT IN ('Select', 'Insert', 'Create') AND {} \
-         AND (exception_code = 0 OR NOT startsWith(log_comment, {})) \
-         AND event_time_microseconds >= (SELECT min(query_start_time_microseconds) FROM system.query_log \
-         WHERE {since} AND query_start_time <= toDateTime({next_second}) AND query_kind = 'Create' AND {}))",
-        literal(COMMANDS),
-        mentions(&names.target),
-        literal(TOKEN_PREFIX),
-        mentions(&names.candidate),
-    ))
+/// X-6: a row if `system.part_log` has the load of the candidate, and what it has about each partition of the target.
+///
+/// The server removes a part minutes after it was emptied, so the second read begins earlier. Within the second in which the candidate
+/// was created, the query log tells which came first. If it has no such CREATE, the whole second counts.
+pub(in crate::clickhouse) fn deletions(ask: &DeletionsAsk) -> [Inner; 2] {
+    const HOUR_MS: u64 = 3_600_000;
+    let (names, since_ms) = (&ask.names, ask.since_seconds.cast_unsigned() * 1_000);
+    let [of_target, of_candidate] = [&names.target, &names.candidate].map(|table| {
+        format!(
+            "error = 0 AND table_uuid IN (SELECT uuid FROM system.tables WHERE database = {} AND name = {})",
+            literal(&names.database),
+            literal(table)
+        )
+    });
+    let (since_creation, since_earlier) = (since(since_ms), since(since_ms.saturating_sub(HOUR_MS)));
+    let Inner(filtered) = preflight::filtered("'part_log'");
+    let created = format!(
+        "SELECT min(query_start_time_microseconds) FROM system.query_log WHERE {since_creation} \
+         AND query_start_time <= toDateTime({} + 1) AND query_kind = 'Create' AND {}",
+        ask.since_seconds,
+        mentions(&names.candidate)
+    );
+    [
+        format!(
+            "SELECT part_name FROM system.part_log WHERE {since_earlier} AND {of_candidate} \
+             AND event_type IN ('NewPart', 'DownloadPart') AND 'part_log' NOT IN ({filtered}) LIMIT 1"
+        ),
+        format!(
+            "SELECT partition_id, toBool(max(is_later AND event_type IN ('NewPart', 'MutatePart'))), toBool(max(is_later AND event_type = 'RemovePart')), \
+             toBool(argMaxIf(rows = 0, event_time_microseconds, event_type IN ('NewPart', 'MutatePart', 'MergeParts'))) \
+             FROM (SELECT partition_id, event_type, event_time_microseconds, rows, \
+             event_time >= toDateTime({}) AND event_time_microseconds >= ({created}) AS is_later \
+             FROM system.part_log WHERE {since_earlier} AND {of_target}) GROUP BY partition_id",
+            ask.since_seconds
+        ),
+    ]
+    .map(Inner)
 }
 
 /// Each further log would take a tenth of a second.
-pub(in crate::clickhouse) fn flush_query_log() -> Sql {
-    Sql("SYSTEM FLUSH LOGS query_log".to_owned())
+pub(in crate::clickhouse) fn flush(logs: &str) -> Sql {
+    Sql(format!("SYSTEM FLUSH LOGS {logs}"))
 }
 
 pub(in crate::clickhouse) fn flush_all_logs() -> Sql {
@@ -96,7 +107,7 @@ fn off(setting: &str) -> String {
     format!("Settings['{setting}'] IN ('0', 'false')")
 }
 
-/// The rows of the query log from this time on. Its primary key lets the server skip the others.
+/// The rows of a log from this time on. Its primary key lets the server skip the others.
 fn since(ms: u64) -> String {
     let time = format!("toDateTime({})", ms / 1_000);
     format!(

@@ -29,11 +29,9 @@ const CHUNKS: u64 = 25;
 /// The last of these disturbances comes after three fifths of the chunks.
 const CHUNKS_BETWEEN: usize = 3;
 const PACE: Duration = Duration::from_secs(15);
-const PART_LOG: &str = "<part_log><database>system</database><table>part_log</table></part_log>";
 
 // proves: Y-2, Y-3, Y-11, Y-15
 pub async fn work(s: &mut Stage, scenario: &Scenario) -> Result<()> {
-    s.restart_servers_with(PART_LOG).await?;
     s.use_test_build().await?;
     s.allow_rebuilds(|_| {}).await?;
     if let Some(option) = scenario.variant.grants() {
