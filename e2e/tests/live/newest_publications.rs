@@ -26,6 +26,7 @@ async fn publishes_on_the_newest_engine() {
     assert!(said.contains("1 server in 1 shard") && said.contains("name: \"shop\""), "{said}");
     whole_tables(&bed).await;
     partitions(&bed).await;
+    deletions(&bed).await;
     a_set_with_a_reference(&bed).await;
     a_repair(&bed).await;
     a_query(&bed).await;
@@ -82,6 +83,19 @@ async fn whole_tables(bed: &Bed) {
     let of = ["--cluster", CLUSTER_OBJECT, "-n", PLATFORM, "--database", SHOP];
     bed.command(&[&["inspect", "--target", "orders"], &of[..]].concat()).await;
     bed.command(&[&["history", "orders", "--live"], &of[..]].concat()).await;
+}
+
+// proves: X-6
+async fn deletions(bed: &Bed) {
+    table(bed, "leads", PLAIN, &[10, 20]).await;
+    bed.next_second().await;
+    table(bed, "leads__pub_1", PLAIN, &[10, 30]).await;
+    table(bed, "leads__pub_2", PLAIN, &[20, 30]).await;
+    bed.sql("ALTER TABLE shop.leads DROP PARTITION 1").await;
+    let stale = bed.apply_until(publication("leads", "pub_1", 2), "Failed").await;
+    assert_eq!(stale["status"]["error"]["code"], "SUPERSEDED");
+    bed.apply_until(publication("leads", "pub_2", 2), "Succeeded").await;
+    assert_ids(bed, "leads", &[20, 30]).await;
 }
 
 // proves: T-2
