@@ -90,10 +90,10 @@ async fn deletions(bed: &Bed) {
     table(bed, "leads", PLAIN, &[10, 20]).await;
     bed.next_second().await;
     table(bed, "leads__pub_1", PLAIN, &[10, 30]).await;
-    table(bed, "leads__pub_2", PLAIN, &[20, 30]).await;
     bed.sql("ALTER TABLE shop.leads DROP PARTITION 1").await;
     let stale = bed.apply_until(publication("leads", "pub_1", 2), "Failed").await;
     assert_eq!(stale["status"]["error"]["code"], "SUPERSEDED");
+    table(bed, "leads__pub_2", PLAIN, &[20, 30]).await;
     bed.apply_until(publication("leads", "pub_2", 2), "Succeeded").await;
     assert_ids(bed, "leads", &[20, 30]).await;
 }

@@ -4,6 +4,7 @@
 //! `system.part_log` shows it.
 
 use super::read_failures;
+use super::writes::is_replaced;
 use crate::observation::failure::ReadFailure;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -15,11 +16,27 @@ use std::collections::BTreeSet;
 const LOAD_AGAIN: &str = "Build a new candidate without the deleted rows. To publish this one anyway, create a new publication with discardWrites: true (--discard-writes).";
 const TURN_THE_LOGS_ON: &str = "Turn on part_log and query_log on every server, and build a new candidate. If nobody has deleted rows since this one was created, create a new publication with discardWrites: true (--discard-writes).";
 
-/// A partition in which a server has rows of the candidate, and none of the live table.
+/// One partition on one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Lacking<'a> {
+pub(crate) struct Place<'a> {
     pub(crate) server: &'a str,
     pub(crate) partition: &'a str,
+}
+
+/// Where the two tables have rows, among the partitions that are replaced.
+#[derive(Debug)]
+pub(crate) struct Filled<'a> {
+    pub(crate) live: BTreeSet<Place<'a>>,
+    pub(crate) candidate: BTreeSet<Place<'a>>,
+    /// Empty for a whole table.
+    pub(crate) replaced: &'a [String],
+}
+
+impl Filled<'_> {
+    /// The places whose rows a deletion may have taken from the live table. Without any, the logs are not read.
+    pub(crate) fn lacking(&self) -> impl Iterator<Item = &Place<'_>> {
+        self.candidate.difference(&self.live)
+    }
 }
 
 /// Asks what has happened to the parts of the live table since the candidate was created.
@@ -65,16 +82,16 @@ impl LoggedPartition {
     }
 }
 
-pub(crate) fn judge(
-    names: &Names,
-    lacking: &BTreeSet<Lacking<'_>>,
-    answer: &Deletions,
-) -> Result<(), Finding> {
+/// Every emptied partition counts, because a whole candidate may have those rows under another partition key or on another shard.
+pub(crate) fn judge(names: &Names, filled: &Filled<'_>, answer: &Deletions) -> Result<(), Finding> {
     let Names { target, candidate, .. } = names;
     for PartLog { server, partitions } in &answer.logs {
-        let is_lacking = |it: &&LoggedPartition| lacking.contains(&Lacking { server, partition: &it.id });
+        let is_empty = |it: &&LoggedPartition| {
+            is_replaced(&it.id, filled.replaced)
+                && !filled.live.contains(&Place { server, partition: &it.id })
+        };
         if let Some(LoggedPartition { id, .. }) =
-            partitions.iter().filter(is_lacking).find(|it| it.was_emptied())
+            partitions.iter().filter(is_empty).find(|it| it.was_emptied())
         {
             let message = format!(
                 "target: partition {id} of {target} was emptied after {candidate} was created, and the candidate could bring its rows back"
@@ -89,7 +106,7 @@ pub(crate) fn judge(
         return Err(Rule::X6.blocks(ErrorCode::AccessDenied, message));
     }
     read_failures(&answer.failures).map_or(Ok(()), Err)?;
-    if lacking.iter().all(|it| answer.logs.iter().any(|log| log.server == it.server)) {
+    if filled.lacking().all(|it| answer.logs.iter().any(|log| log.server == it.server)) {
         return Ok(());
     }
     let message = format!(

@@ -1,7 +1,7 @@
 //! X-6, G-7: whether rows were written to the live table, or to the old one, that a publication would discard.
 
 use super::age::{Creation, Creations, cannot_tell};
-use super::deletions::Lacking;
+use super::deletions::{Filled, Place};
 use super::{Terms, read_failures};
 use crate::observation::generation::GenerationIdentity;
 use crate::record::{Load, OldTable, Positions, Record, ReplicaTables, Retained, Watch};
@@ -111,8 +111,6 @@ pub(crate) struct Writes<'a> {
     candidate_has_new_nodes: bool,
     live: Vec<&'a LastWrite>,
     candidate: Vec<&'a LastWrite>,
-    /// Empty if Keeper shows the deletions from the live table.
-    lacking: BTreeSet<Lacking<'a>>,
     /// The publication that has made the live table what it still is.
     published: Option<&'a Load>,
     /// The positions of the live table when it was published.
@@ -142,7 +140,6 @@ impl<'a> Writes<'a> {
             candidate_has_new_nodes,
             live,
             candidate: last_writes(answer, &new),
-            lacking: lacking(answer, &old, &new),
             published,
             published_at,
         })
@@ -167,7 +164,12 @@ impl<'a> Writes<'a> {
     ) -> Result<(), Finding> {
         let Names { target, candidate, .. } = names;
         let (what, remedy) = match protected {
-            ProtectedSince::Candidate if self.replaces_a_load(partitions) => return Ok(()),
+            // The load of an overlapping refresh is meant to be replaced. A rebuild's copy has the rows of writers.
+            ProtectedSince::Candidate
+                if partitions.is_empty() && self.published.is_some_and(|load| load.rebuild.is_none()) =>
+            {
+                return Ok(());
+            }
             ProtectedSince::Candidate if self.candidate_has_new_nodes => {
                 let question = format!("whether {target} was written to after the candidate was created");
                 return Err(cannot_tell(Rule::X6, candidate, &question));
@@ -195,23 +197,6 @@ impl<'a> Writes<'a> {
             ProtectedSince::Publication | ProtectedSince::Rebuild(_) => return Ok(()),
         };
         Err(refusal(target, &what, remedy))
-    }
-
-    /// The partitions that a deletion may have emptied without a trace in Keeper or in the parts.
-    pub(crate) fn maybe_deleted(
-        &self,
-        protected: ProtectedSince,
-        partitions: &[String],
-    ) -> BTreeSet<Lacking<'a>> {
-        if protected != ProtectedSince::Candidate || self.replaces_a_load(partitions) {
-            return BTreeSet::new();
-        }
-        self.lacking.iter().copied().filter(|it| is_replaced(it.partition, partitions)).collect()
-    }
-
-    /// The load of an overlapping refresh is meant to be replaced. A rebuild's copy has the rows of writers.
-    fn replaces_a_load(&self, partitions: &[String]) -> bool {
-        partitions.is_empty() && self.published.is_some_and(|load| load.rebuild.is_none())
     }
 
     fn is_as_rebuilt(&self, rebuild: Digest) -> bool {
@@ -287,23 +272,36 @@ fn has_moved(before: &Positions, now: &Positions) -> bool {
     now.iter().any(|(group, position)| before.get(group) < Some(position))
 }
 
-fn is_replaced(id: &str, partitions: &[String]) -> bool {
+pub(super) fn is_replaced(id: &str, partitions: &[String]) -> bool {
     partitions.is_empty() || partitions.iter().any(|listed| listed == id)
 }
 
-fn lacking<'a>(
+/// None if Keeper shows the deletions from the live table, or if the candidate has rows only where the live table has some.
+pub(crate) fn maybe_deleted<'a>(
+    tables: &[ReplicaTables],
     answer: &'a Creations,
-    old: &[&GenerationIdentity],
-    new: &[&GenerationIdentity],
-) -> BTreeSet<Lacking<'a>> {
-    if answer.tables.iter().filter(|it| is_among(&it.uuid, old)).all(|it| it.transaction.is_some()) {
-        return BTreeSet::new();
+    replaced: &'a [String],
+) -> Option<Filled<'a>> {
+    let old: Vec<_> = tables.iter().filter_map(|own| own.predecessor.as_ref()).collect();
+    let new: Vec<_> = tables.iter().map(|own| &own.desired).collect();
+    if answer.tables.iter().filter(|it| is_among(&it.uuid, &old)).all(|it| it.transaction.is_some()) {
+        return None;
     }
-    let with_rows = |tables: &[&GenerationIdentity]| {
-        let filled = answer.writes.iter().filter(|it| it.has_rows && is_among(&it.uuid, tables));
-        BTreeSet::from_iter(filled.map(|it| Lacking { server: &it.server, partition: &it.partition }))
+    let places = |tables: &[&GenerationIdentity]| {
+        let counts = |it: &&LastWrite| {
+            it.has_rows && is_among(&it.uuid, tables) && is_replaced(&it.partition, replaced)
+        };
+        BTreeSet::from_iter(
+            answer
+                .writes
+                .iter()
+                .filter(counts)
+                .map(|it| Place { server: &it.server, partition: &it.partition }),
+        )
     };
-    with_rows(new).difference(&with_rows(old)).copied().collect()
+    let filled = Filled { live: places(&old), candidate: places(&new), replaced };
+    let is_lacking = filled.lacking().next().is_some();
+    is_lacking.then_some(filled)
 }
 
 fn is_among(uuid: &str, tables: &[&GenerationIdentity]) -> bool {

@@ -43,6 +43,19 @@ pub async fn refused(s: &mut Stage) -> Result<()> {
     Ok(())
 }
 
+/// The candidate has another partition key, and the deletion makes the live table again what a publication had loaded.
+// proves: X-6
+pub async fn disguised(s: &mut Stage) -> Result<()> {
+    publish(s, &candidate(s, "pub_1", 1001).await?, "Succeeded", "").await?;
+    s.on_first("INSERT INTO {db}.orders (id) VALUES (1)").await?;
+    s.next_second().await?;
+    s.merge_tree("orders__pub_2", COLUMNS, "", "ORDER BY id").await?;
+    s.on_first("INSERT INTO {db}.orders__pub_2 SELECT * FROM {db}.orders").await?;
+    delete(s, "ALTER TABLE {db}.orders DROP PARTITION 0").await?;
+    publish(s, &s.publication(2).candidate("orders__pub_2"), "Failed", "SUPERSEDED").await?;
+    has_ids(s, "orders", "1001").await
+}
+
 // proves: X-6
 pub async fn pending(s: &mut Stage) -> Result<()> {
     let publication = loaded(s, "pub_1").await?;

@@ -32,6 +32,7 @@ const CASES: &[Case] = &[
     case("late_part_stops_an_expiry", 2, |s| Box::pin(tables::before_the_expiry(s))),
     case("tie_of_seconds_is_named", ONE_SERVER, |s| Box::pin(tables::tie(s))),
     case("deletion_from_a_plain_table_is_a_write", ONE_SERVER, |s| Box::pin(deletions::refused(s))),
+    case("deletion_under_another_partition_key", ONE_SERVER, |s| Box::pin(deletions::disguised(s))),
     case("deletion_that_is_pending_is_a_write", ONE_SERVER, |s| Box::pin(deletions::pending(s))),
     case("deletion_of_other_rows_is_no_write", ONE_SERVER, |s| Box::pin(deletions::unrelated(s))),
     case("deletion_needs_the_part_log", ONE_SERVER, |s| Box::pin(deletions::without_the_log(s))),

@@ -1,6 +1,6 @@
 use super::*;
 use crate::admission::age::{self, Creation, Creations};
-use crate::admission::deletions::{self, Deletions, Lacking, LoggedPartition, PartLog};
+use crate::admission::deletions::{self, Deletions, Filled, LoggedPartition, PartLog};
 use crate::admission::new_table::{self, Place};
 use crate::admission::placed::{Located, appeared, shard_without_holder};
 use crate::admission::revalidation::{Revalidation, revalidate};
@@ -248,8 +248,9 @@ fn a_deletion_counts_if_it_has_emptied_a_partition_of_the_candidate() {
         ("only another server has a log", "b", untouched(), Some(ErrorCode::CapabilityMissing)),
     ] {
         let logs = vec![PartLog { server: server.into(), partitions: vec![partition] }];
-        let lacking = [Lacking { server: "a", partition: "7" }].into();
-        let judged = deletions::judge(&names(), &lacking, &Deletions { logs, failures: Vec::new() });
+        let candidate = [deletions::Place { server: "a", partition: "7" }].into();
+        let filled = Filled { live: [].into(), candidate, replaced: &["7".to_owned()] };
+        let judged = deletions::judge(&names(), &filled, &Deletions { logs, failures: Vec::new() });
         assert_eq!(judged.err().map(|it| it.code), code, "{what}");
     }
 }

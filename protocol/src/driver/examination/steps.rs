@@ -11,7 +11,7 @@ use crate::admission::partitions::{self, is_a_target};
 use crate::admission::placed::{in_force, locate};
 use crate::admission::rebuild::{self, Gate};
 use crate::admission::references::{self, Survey};
-use crate::admission::writes::{ProtectedSince, Writes, in_flight, twin_hides_writes};
+use crate::admission::writes::{ProtectedSince, Writes, in_flight, maybe_deleted, twin_hides_writes};
 use crate::admission::{Admitted, admit, age, inventory, preflight, retention};
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
@@ -353,11 +353,13 @@ impl<'a> Examination<'a> {
         };
         let (writes, partitions) = (self.writes(names, tables)?, &self.intent.terms.partitions.list);
         writes.judge(protected, names, partitions)?;
-        let lacking = writes.maybe_deleted(protected, partitions);
-        if !lacking.is_empty() {
+        if protected == ProtectedSince::Candidate
+            && let Some(creations) = &self.facts.creations
+            && let Some(filled) = maybe_deleted(tables, creations, partitions)
+        {
             let ask = || DeletionsAsk { names: names.clone(), since_seconds: writes.created.seconds };
             let answer = self.facts.deletions.as_ref().ok_or_else(|| Read::Deletions(ask()))?;
-            deletions::judge(names, &lacking, answer)?;
+            deletions::judge(names, &filled, answer)?;
         }
         // Nothing tells which partitions a running INSERT will reach.
         let writers = warnings.iter().filter(|it| it.is_about(Rule::N3) && !names.is_partial());
