@@ -276,7 +276,8 @@ pub(super) fn is_replaced(id: &str, partitions: &[String]) -> bool {
     partitions.is_empty() || partitions.iter().any(|listed| listed == id)
 }
 
-/// None if Keeper shows the deletions from the live table, or if the candidate has rows only where the live table has some.
+/// None if there is no live table, if Keeper orders its deletions and the creation of the candidate,
+/// or if the candidate has rows only where the live table has some.
 pub(crate) fn maybe_deleted<'a>(
     tables: &[ReplicaTables],
     answer: &'a Creations,
@@ -284,7 +285,7 @@ pub(crate) fn maybe_deleted<'a>(
 ) -> Option<Filled<'a>> {
     let old: Vec<_> = tables.iter().filter_map(|own| own.predecessor.as_ref()).collect();
     let new: Vec<_> = tables.iter().map(|own| &own.desired).collect();
-    if answer.tables.iter().filter(|it| is_among(&it.uuid, &old)).all(|it| it.transaction.is_some()) {
+    if old.is_empty() || answer.tables.iter().all(|it| it.transaction.is_some()) {
         return None;
     }
     let places = |tables: &[&GenerationIdentity]| {

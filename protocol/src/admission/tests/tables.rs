@@ -4,7 +4,7 @@ use crate::admission::deletions::{self, Deletions, Filled, LoggedPartition, Part
 use crate::admission::new_table::{self, Place};
 use crate::admission::placed::{Located, appeared, shard_without_holder};
 use crate::admission::revalidation::{Revalidation, revalidate};
-use crate::admission::writes::{LastWrite, Numbering, ProtectedSince, Writes};
+use crate::admission::writes::{LastWrite, Numbering, ProtectedSince, Writes, maybe_deleted};
 use crate::admission::{is_behind, unsuitable_database};
 use crate::observation::database::LAZY_TABLES;
 use crate::observation::generation::TableFact;
@@ -252,5 +252,17 @@ fn a_deletion_counts_if_it_has_emptied_a_partition_of_the_candidate() {
         let filled = Filled { live: [].into(), candidate, replaced: &["7".to_owned()] };
         let judged = deletions::judge(&names(), &filled, &Deletions { logs, failures: Vec::new() });
         assert_eq!(judged.err().map(|it| it.code), code, "{what}");
+    }
+}
+
+// proves: X-6
+#[test]
+fn the_logs_are_read_unless_keeper_knows_both_tables() {
+    for (live, candidate, reads) in [(Some(1), Some(2), false), (Some(1), None, true), (None, Some(2), true)]
+    {
+        let table = |table, transaction| Creation { transaction, ..created(table, 1, 0) };
+        let tables = vec![table(OLD, live), table(NEW, candidate)];
+        let answer = Creations { tables, writes: vec![written(NEW, 3)], failures: Vec::new() };
+        assert_eq!(maybe_deleted(&replacing(OLD, NEW), &answer, &[]).is_some(), reads);
     }
 }
