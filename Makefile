@@ -13,7 +13,7 @@ help:
 	  'make kind-up     a kind cluster with ClickHouse pods, the operator and a sample table; make kind-down removes it' \
 	  'make test        the unit tests, the small model, the demo and the main cases on real servers (AREA=rebuild runs all cases of an area, ONLY="operator model" some suites)' \
 	  'make test-oldest the main cases of make test on ClickHouse 24.8' \
-	  'make test-share  the turn of the other tests that CI adds for this commit (TURN=0 is the upgrade from the last release, TURN=2 the newest engine)' \
+	  'make test-share  the turn of the other tests that CI adds for this commit (TURN=0 is the upgrade from the last release, TURN=2 the newest engine, TURN=6 ZooKeeper)' \
 	  'make test-full   every suite at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
 	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \

@@ -145,7 +145,7 @@ class Setup(unittest.TestCase):
     def test_an_old_rust_and_wrong_paths_are_named(self):
         manifest = self.root / "Cargo.toml"
         manifest.write_text(re.sub(r'rust-version = ".*"', 'rust-version = "1.999"', manifest.read_text()))
-        said = self.fails("make", "demo", ZOOKEEPER_HOME="no-zookeeper", KUBEBUILDER_ASSETS="no-assets")
+        said = self.fails("tools/setup", "demo", "zookeeper", ZOOKEEPER_HOME="no-zookeeper", KUBEBUILDER_ASSETS="no-assets")
         for missing in ("Rust 1.999 or newer (found rustc 1.", "no-zookeeper/lib: ", "no-assets: "):
             self.assertIn(f"setup: missing {missing}", said)
         self.assertFalse(self.tools.exists())
@@ -177,12 +177,13 @@ class Setup(unittest.TestCase):
             f'net.retry = 0\nsource.crates-io.replace-with = "mirror"\nsource.mirror.registry = "sparse+{self.nowhere}/"\n'
         )
         closed = {"CONDA_CHANNEL_ALIAS": self.nowhere, "CARGO_HOME": str(self.root / "cargo")}
-        closed["MAVEN_REPOSITORY"] = self.nowhere.replace("://", "://user:secret@")
         for target in ("demo", "test"):
             said = self.fails("make", target, **closed)
-            for registry in ("PyPI did not deliver", "conda-forge did not deliver", "Maven Central did not deliver", "if crates.io cannot"):
+            for registry in ("PyPI did not deliver", "conda-forge did not deliver", "if crates.io cannot"):
                 self.assertIn(registry, said)
-            self.assertNotIn("secret", said)
+        said = self.fails("tools/setup", "zookeeper", MAVEN_REPOSITORY=self.nowhere.replace("://", "://user:secret@"))
+        self.assertIn("Maven Central did not deliver", said)
+        self.assertNotIn("secret", said)
 
     def test_a_package_with_another_hash_is_refused(self):
         self.offer_programs()

@@ -10,12 +10,12 @@ use crate::ddl::DdlEntry;
 use crate::error::{Context, Error, Result};
 use crate::evidence::Slot;
 use crate::keeper::Keeper;
+use crate::keeper_server::KeeperServer;
 use crate::kubernetes::{ChartInstall, ControlPlane, Installed, Kind};
 use crate::manifests::{self, CLUSTER_OBJECT, CONTROL_DATABASE, PLATFORM, Publication, condition};
 use crate::operator::{Operator, OperatorLaunch};
 use crate::proxy::{self, Door, FaultProxy, Record, Rule};
 use crate::workdir::WorkDir;
-use crate::zookeeper::ZooKeeper;
 
 /// The control row that binds a facade to its cluster.
 pub const FACADE_KEY: &str = "facade";
@@ -59,7 +59,7 @@ pub struct Environment {
     pub operators: Vec<Operator>,
     pub proxies: Vec<FaultProxy>,
     pub cluster: ClickHouseCluster,
-    pub zookeeper: ZooKeeper,
+    pub zookeeper: KeeperServer,
     pub control_plane: ControlPlane,
     pub installed: Installed,
     pub operator_kubeconfig: PathBuf,
@@ -76,12 +76,12 @@ impl Environment {
         let kubernetes = work.subdir("kubernetes")?;
         let clickhouse = async {
             if let Some(external) = &options.external {
-                let zookeeper = ZooKeeper::elsewhere(external.keeper.clone());
+                let zookeeper = KeeperServer::elsewhere(external.keeper.clone());
                 let cluster = ClickHouseCluster::external(external);
                 cluster.reset_publisher().await?;
                 return Ok((zookeeper, cluster));
             }
-            let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
+            let zookeeper = KeeperServer::start(&work.subdir("keeper")?).await?;
             let even = vec![options.members; options.shards];
             let shards = options.replicas_by_shard.as_ref().unwrap_or(&even);
             let mut spec = ClusterSpec::sharded(shards, zookeeper.address(), &dir)?;
@@ -322,7 +322,7 @@ impl Environment {
             .map(|o| format!("--- {}\n{}\n", o.log_path().display(), o.log_tail()))
             .collect();
         let rest =
-            [operators, self.cluster.log_tails(), format!("--- zookeeper\n{}\n", self.zookeeper.log_tail())];
+            [operators, self.cluster.log_tails(), format!("--- keeper\n{}\n", self.zookeeper.log_tail())];
         Error::other(error.to_string(), format!("\n{}", rest.concat()))
     }
 }

@@ -50,7 +50,7 @@ impl Keeper {
 
     /// A session of its own, which disconnects when it is dropped.
     ///
-    /// Inside a transaction the library always creates with `Create2`, so only cases on our own ZooKeeper may do that.
+    /// Inside a transaction the library always creates with `Create2`, so cases that run on the official Keeper 25.8 must not do that.
     pub async fn client(&self) -> Result<zk::Client> {
         let connector = zk::Client::connector()
             .with_connection_timeout(CONNECT_WITHIN)

@@ -1,4 +1,4 @@
-//! The test bed: ZooKeeper, real ClickHouse servers, a fault proxy in front of each, a real API server,
+//! The test bed: Keeper, real ClickHouse servers, a fault proxy in front of each, a real API server,
 //! and the operator as a process of its own. See [`environment::Environment`] for all of it together.
 
 pub mod cluster;
@@ -15,6 +15,7 @@ pub mod http;
 pub mod interruption;
 pub mod kafka;
 pub mod keeper;
+pub mod keeper_server;
 pub mod kubernetes;
 pub mod leash;
 pub mod manifests;
@@ -30,7 +31,6 @@ pub mod s3;
 pub mod trial;
 pub mod workdir;
 pub mod writers;
-pub mod zookeeper;
 
 pub use environment::{Environment, Options};
 pub use error::{Error, Result};

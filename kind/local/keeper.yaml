@@ -9,7 +9,6 @@ spec:
       containers:
         - name: keeper
           imagePullPolicy: Never
-          volumeMounts:
-            - $patch: replace
-            - {name: config, mountPath: /etc/zookeeper}
-            - {name: data, mountPath: /var/lib/zookeeper}
+          # The process also holds a whole ClickHouse engine.
+          resources:
+            limits: {memory: 1Gi}

@@ -1,14 +1,9 @@
-# The pods of kind/clickhouse with images that tools/image builds: ClickHouse 25.8 and ZooKeeper. Nothing is pulled.
+# The pods of kind/clickhouse with images that tools/image builds: ClickHouse 25.8 and Keeper 26.12. Nothing is pulled.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: clickhouse
 resources:
   - ../clickhouse
-configMapGenerator:
-  - name: keeper-config
-    behavior: replace
-    files:
-      - zoo.cfg
 patches:
   - path: member.yaml
   - path: keeper.yaml
@@ -17,5 +12,5 @@ images:
     newName: clickhouse-member
     newTag: e2e
   - name: clickhouse/clickhouse-keeper
-    newName: zookeeper
+    newName: clickhouse-keeper
     newTag: e2e

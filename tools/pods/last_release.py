@@ -10,7 +10,7 @@ from first_rebuild import INIT, ROWS, apply_rebuild, command, inserts_into, reas
 from kube import ROOT, check, run, until
 from processes import operators
 
-COMMIT, VERSION = "aaa02c06", "0.1.7"
+COMMIT, VERSION = "38cd9ca0", "0.2.0"
 TABLE = "visits"
 # At this rate the operator copies one partition every ten seconds, so the copy outlasts the timeout of helm upgrade.
 PARTITIONS, BYTES_PER_SECOND = 50, 500

@@ -42,13 +42,12 @@ class KindConfiguration(unittest.TestCase):
         return self.enterContext(process)
 
     def start(self, line: str) -> None:
-        """Starts ZooKeeper and ch-0. Only addresses and directories differ from those of the pods."""
+        """Starts Keeper and ch-0. Only addresses and directories differ from those of the pods."""
         work = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="publication-kind-")))
         keeper, self.http, tcp, interserver, absent = free_ports(5)
-        local = f"dataDir={work}/keeper\nclientPortAddress=127.0.0.1\nclientPort={keeper}\n"
-        (work / "zoo.cfg").write_text((IMAGE / "zoo.cfg").read_text() + local)
-        self.spawn(work / "keeper.log", TOOLS / "zookeeper-server", work / "zoo.cfg")
-        until("ZooKeeper listens", lambda: socket.create_connection(("127.0.0.1", keeper))).close()
+        python = ROOT / ".tools/venv-26/bin/python"
+        self.spawn(work / "keeper.log", python, ROOT / "tools/keeper.py", work / "keeper", "127.0.0.1", str(keeper))
+        until("Keeper listens", lambda: socket.create_connection(("127.0.0.1", keeper))).close()
 
         for folder in ("config.d", "users.d"):
             (work / folder).mkdir()
@@ -113,12 +112,11 @@ class KindConfiguration(unittest.TestCase):
         self.assertEqual(keeper, server)
 
     def test_addresses_agree_with_the_pods(self) -> None:
-        """The wheels have no ClickHouse Keeper, so its file is only compared with the others."""
+        """Only the official image of Keeper reads keeper.xml, so that file is only compared with the others."""
         keeper, servers = ElementTree.parse(CONFIG / "keeper.xml"), ElementTree.parse(CONFIG / "cluster.xml")
         replicas = [(one.findtext("host"), one.findtext("port")) for one in servers.findall(".//shard/replica")]
         self.assertEqual(replicas, [(host(pod), "9000") for pod in PODS])
         port = servers.findtext("zookeeper/node/port")
         self.assertEqual(keeper.findtext("keeper_server/tcp_port"), port)
         self.assertIn(f"port: {port}", (CONFIG.parent / "keeper.yaml").read_text())
-        self.assertIn(f"clientPort={port}", (IMAGE / "zoo.cfg").read_text())
         self.assertEqual(keeper.findtext("keeper_server/server_id"), keeper.findtext(".//raft_configuration/server/id"))

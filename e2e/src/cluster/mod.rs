@@ -37,7 +37,7 @@ pub struct ClickHouseCluster {
 }
 
 impl ClickHouseCluster {
-    /// N members on this ZooKeeper, all serving.
+    /// N members on this Keeper, all serving.
     pub async fn start(members: usize, lane: Lane, zookeeper: String, dir: &Path) -> Result<Self> {
         Self::start_spec(ClusterSpec::new(members, zookeeper, dir)?, lane).await
     }

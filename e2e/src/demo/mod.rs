@@ -186,7 +186,7 @@ async fn run(ui: &Terminal) -> Result<ExitCode> {
         ui.line("");
         ui.line("stopping everything …");
     }
-    // Operator, proxies, members, ZooKeeper, control plane, directory: in this order.
+    // Operator, proxies, members, Keeper, control plane, directory: in this order.
     let ours = env.as_ref().is_none_or(|env| env.control_plane.is_ours());
     drop(env);
     if ours {

@@ -7,9 +7,9 @@ use super::{Failure, story};
 use crate::cluster::{ClickHouseCluster, External};
 use crate::environment::Environment;
 use crate::error::Context;
+use crate::keeper_server::KeeperServer;
 use crate::kubernetes::{ChartInstall, ControlPlane, Installed};
 use crate::workdir::WorkDir;
-use crate::zookeeper::ZooKeeper;
 
 pub async fn start(ui: &Terminal, external: &External) -> Result<Environment, Failure> {
     ui.title("1  Set-up: ClickHouse, Keeper and the operator are pods of a kind cluster");
@@ -22,7 +22,7 @@ pub async fn start(ui: &Terminal, external: &External) -> Result<Environment, Fa
         operators: Vec::new(),
         proxies: Vec::new(),
         cluster: ClickHouseCluster::external(external),
-        zookeeper: ZooKeeper::elsewhere(external.keeper.clone()),
+        zookeeper: KeeperServer::elsewhere(external.keeper.clone()),
         control_plane,
         installed: Installed {
             service_account: chart.release.clone(),

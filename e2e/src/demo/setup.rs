@@ -10,12 +10,12 @@ use super::{Failure, samples};
 use crate::cluster::{ClickHouseCluster, ClusterSpec, Lane};
 use crate::environment::Environment;
 use crate::error::Result;
+use crate::keeper_server::{self, Implementation, KeeperServer};
 use crate::kubernetes::{ChartInstall, ControlPlane};
 use crate::manifests::{self, CONTROL_DATABASE, PLATFORM};
 use crate::paths;
 use crate::proxy::{FaultProxy, Tls};
 use crate::workdir::WorkDir;
-use crate::zookeeper::ZooKeeper;
 
 pub const OPERATOR_LOG: &str = "operator-0.log";
 const MEMBERS: usize = 2;
@@ -24,9 +24,10 @@ const TAIL_LINES: usize = 12;
 
 /// What is missing is said before anything is started.
 fn check_tools() -> Result<()> {
-    for tool in ["zookeeper-server", "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm"] {
+    for tool in ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm"] {
         paths::tool(tool)?;
     }
+    Implementation::selected()?.program()?;
     Lane::V25_8.program()?;
     paths::operator()?;
     paths::leash().map(|_| ())
@@ -90,11 +91,11 @@ async fn clickhouse(
     work: &WorkDir,
     shards: &[usize],
     publisher: bool,
-) -> Result<(ZooKeeper, ClickHouseCluster), Failure> {
-    let home = work.subdir("zookeeper")?;
-    let say = |zookeeper: &ZooKeeper| format!("{}, the Keeper of the cluster", zookeeper.address());
-    let zookeeper = ui.step("ZooKeeper", ZooKeeper::start(&home), say).await;
-    let zookeeper = of_log(zookeeper, home.join("zookeeper.log"))?;
+) -> Result<(KeeperServer, ClickHouseCluster), Failure> {
+    let home = work.subdir("keeper")?;
+    let say = |zookeeper: &KeeperServer| format!("one node at {}", zookeeper.address());
+    let zookeeper = ui.step(Implementation::selected()?.name(), KeeperServer::start(&home), say).await;
+    let zookeeper = of_log(zookeeper, home.join(keeper_server::LOG))?;
     let spec = ClusterSpec { publisher, ..ClusterSpec::sharded(shards, zookeeper.address(), work.path())? };
     let say = |cluster: &ClickHouseCluster| {
         let members: Vec<String> = cluster.members.iter().map(|m| m.spec.shown()).collect();

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::ControlPlane;
 use crate::error::{Context, Error, Result};
+use crate::keeper_server::copy;
 use crate::paths;
-use crate::zookeeper::copy;
 
 /// What `helm install` is asked for.
 #[derive(Debug, Clone)]

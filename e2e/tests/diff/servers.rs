@@ -2,9 +2,9 @@
 
 use crate::in_process;
 use publication_e2e::cluster::{ClickHouseCluster, Client, ClusterSpec, External, Lane, Member};
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::leash::Leashed;
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Error, Result};
 
 /// What the variables select for the shared server.
@@ -50,7 +50,7 @@ impl Choice {
 pub struct Servers {
     pub cluster: ClickHouseCluster,
     _engines: Vec<Leashed>,
-    _zookeeper: Option<ZooKeeper>,
+    _zookeeper: Option<KeeperServer>,
     pub work: WorkDir,
 }
 
@@ -71,7 +71,7 @@ impl Servers {
     /// `shards` has the number of replicas of each shard.
     pub async fn sharded(lane: Lane, shards: &[usize]) -> Result<Self> {
         let work = work()?;
-        let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
+        let zookeeper = KeeperServer::start(&work.subdir("keeper")?).await?;
         let mut spec = ClusterSpec::sharded(shards, zookeeper.address(), work.path())?;
         spec.publisher = false;
         let cluster = ClickHouseCluster::start_spec(spec, lane).await?;
@@ -80,7 +80,7 @@ impl Servers {
 
     async fn in_process() -> Result<Self> {
         let work = work()?;
-        let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
+        let zookeeper = KeeperServer::start(&work.subdir("keeper")?).await?;
         let (engines, external) = in_process::start_external(&zookeeper.address(), work.path(), 1).await;
         let cluster = ClickHouseCluster::external(&external);
         Ok(Self { cluster, _engines: engines, _zookeeper: Some(zookeeper), work })

@@ -6,12 +6,12 @@ use crate::manual::{Block, Page};
 use publication_e2e::cluster::{ClickHouseCluster, ClusterSpec, Lane, query};
 use publication_e2e::ddl::count_kind;
 use publication_e2e::error::Context;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::kubernetes::{ControlPlane, Installed};
 use publication_e2e::operator::{Operator, OperatorLaunch};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{FaultProxy, Tls};
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Error, Result, paths};
 use std::time::Duration;
 use tokio::process::Command;
@@ -28,7 +28,7 @@ struct Reader {
     operator: Option<Operator>,
     proxies: Vec<FaultProxy>,
     cluster: ClickHouseCluster,
-    zookeeper: ZooKeeper,
+    zookeeper: KeeperServer,
     control_plane: ControlPlane,
     work: WorkDir,
     /// The `export` lines so far, which last in a reader's shell.
@@ -39,7 +39,7 @@ impl Reader {
     /// What the page takes for granted: both clusters, a login, `ca.crt` and the files of a clone.
     async fn new(lane: Lane, shards: &[usize]) -> Self {
         let work = WorkDir::new("quickstart").unwrap();
-        let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+        let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
         let mut spec = ClusterSpec::sharded(shards, zookeeper.address(), work.path()).unwrap();
         // The page creates the operator's user.
         spec.publisher = false;

@@ -8,12 +8,12 @@ use publication_e2e::cluster::{
 };
 use publication_e2e::ddl::count_kind;
 use publication_e2e::evidence::Slot;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::kubernetes::{ControlPlane, Kind};
 use publication_e2e::leash::Launch;
 use publication_e2e::manifests::Publication;
 use publication_e2e::operator::OperatorLaunch;
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Environment, Options};
 
 const SOON: Duration = Duration::from_secs(60);
@@ -84,7 +84,7 @@ async fn an_operator_is_started_ended_and_restarted() {
 
 async fn cluster_works(lane: Lane) {
     let work = WorkDir::new("smoke").unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let mut cluster = ClickHouseCluster::start(2, lane, zookeeper.address(), work.path()).await.unwrap();
     let version = cluster.sql(0, "SELECT version()").await.unwrap();
     assert!(Lane::own_binary().is_some() || version.starts_with(lane.name()), "{version}");
@@ -148,7 +148,7 @@ async fn the_older_line_does_the_same() {
 /// Whether reading the query log has also written another log, whose table exists from its first flush on.
 async fn reading_the_query_log_flushes_others(lane: Lane) -> bool {
     let work = WorkDir::new("logs").unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let spec = ClusterSpec::new(1, zookeeper.address(), work.path()).unwrap();
     let cluster = ClickHouseCluster::start_spec(spec, lane).await.unwrap();
     let member = cluster.member(0).unwrap();
@@ -170,7 +170,7 @@ async fn only_the_query_log_is_flushed_where_the_server_can() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_replicate_inside_their_shard_only() {
     let work = WorkDir::new("shards").unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let spec = ClusterSpec::sharded(&[2, 1], zookeeper.address(), work.path()).unwrap();
     let cluster = ClickHouseCluster::start_spec(spec, Lane::V25_8).await.unwrap();
     cluster.table_with_rows("shop", "orders", 10, 0).await.unwrap();
@@ -219,7 +219,7 @@ async fn an_environment_has_it_all_but_the_operator() {
 #[tokio::test(flavor = "multi_thread")]
 async fn servers_that_run_already_are_published_on() {
     let work = WorkDir::new("external").unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let cluster = ClickHouseCluster::start(2, Lane::V25_8, zookeeper.address(), work.path()).await.unwrap();
     let member = |member: &Member| {
         let spec = &member.spec;
@@ -259,7 +259,7 @@ async fn servers_that_run_already_are_published_on() {
 #[tokio::test(flavor = "multi_thread")]
 async fn keeper_survives_a_kill() {
     let work = WorkDir::new("keeper").unwrap();
-    let mut zookeeper = ZooKeeper::start(work.path()).await.unwrap();
+    let mut zookeeper = KeeperServer::start(work.path()).await.unwrap();
     assert_eq!(zookeeper.keeper().ddl_entries().await.unwrap(), []);
     zookeeper.kill9().await.unwrap();
     zookeeper.restart().await.unwrap();

@@ -3,11 +3,11 @@
 use crate::bed::SOON;
 use publication_e2e::cluster::{ClickHouseCluster, ClusterSpec, Lane, OTHER_CLUSTER};
 use publication_e2e::error::Context;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::leash::{Launch, Leashed};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::FaultProxy;
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Result, paths, ports};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use serde::Deserialize;
@@ -43,7 +43,7 @@ pub struct Source {
     pub cluster: ClickHouseCluster,
     /// The first server also has this port, and a native one with TLS.
     pub https_port: u16,
-    _zookeeper: Option<ZooKeeper>,
+    _zookeeper: Option<KeeperServer>,
     work: WorkDir,
 }
 
@@ -54,7 +54,7 @@ impl Source {
             Origin::Server => (ClusterSpec::alone(work.path())?, None),
             Origin::Replicas | Origin::Shards => {
                 let shards: &[usize] = if origin == Origin::Shards { &[2, 2] } else { &[2] };
-                let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
+                let zookeeper = KeeperServer::start(&work.subdir("keeper")?).await?;
                 (ClusterSpec::sharded(shards, zookeeper.address(), work.path())?, Some(zookeeper))
             }
         };

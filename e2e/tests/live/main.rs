@@ -28,10 +28,10 @@ mod quoting;
 mod released;
 
 use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Lane, PUBLISHER};
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::manifests::CONTROL_DATABASE as CONTROL;
 use publication_e2e::proxy::FaultProxy;
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::{Clock, Connection, ConnectionSpec, Endpoint, Timeouts, TlsMaterial};
 use publication_protocol::authority::{MutationAnswer, MutationOutcome, Now};
 use publication_protocol::observation::replicas::{ReplicasAsk, Scope};
@@ -46,14 +46,14 @@ const WITHIN: Duration = Duration::from_secs(60);
 
 struct Live {
     cluster: ClickHouseCluster,
-    zookeeper: ZooKeeper,
+    zookeeper: KeeperServer,
     _work: WorkDir,
 }
 
 impl Live {
     async fn start(name: &str, lane: Lane) -> Self {
         let work = WorkDir::new(name).unwrap();
-        let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+        let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
         let cluster = ClickHouseCluster::start(2, lane, zookeeper.address(), work.path()).await.unwrap();
         cluster.create_database(CONTROL).await.unwrap();
         Self { cluster, zookeeper, _work: work }

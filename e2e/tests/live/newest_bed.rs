@@ -1,13 +1,13 @@
 //! The operator on the in-process 26.x engine, with plain MergeTree tables. Its users have only the grants that `grants` prints.
 
 use super::in_process;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::leash::Leashed;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, merge, secret};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Overlay, Rewriter, Rule, Statement};
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Environment, Options, paths};
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -52,7 +52,7 @@ pub struct Bed {
     pub env: Environment,
     _no_nodes: Arc<NoNodes>,
     _engines: Vec<Leashed>,
-    _zookeeper: ZooKeeper,
+    _zookeeper: KeeperServer,
     work: WorkDir,
 }
 
@@ -66,7 +66,7 @@ impl Bed {
     /// `spec` has further fields of the PublicationCluster.
     pub async fn start_with(name: &str, shards: usize, spec: &Value, options: &[&str]) -> Self {
         let work = WorkDir::new(&format!("ch-26-{name}")).unwrap();
-        let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+        let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
         let (engines, external) = in_process::start_external(&zookeeper.address(), work.path(), shards).await;
         let setup =
             Options { name: format!("newest-{name}"), external: Some(external), ..Options::default() };

@@ -4,8 +4,8 @@ use super::authority::{compare_and_swap, probes};
 use super::in_process;
 use super::{CONTROL, Live, clock, contract, random, token};
 use publication_e2e::cluster::CLUSTER;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::catalog::checkup::checkup;
 use publication_operator::clickhouse::catalog::probe::ControlTableDefinition;
 use publication_operator::clickhouse::{DistributedDdl, ReplicaCatalog, ReplicaProcesses, sql};
@@ -29,7 +29,7 @@ const TABLES: &[&str] = &[
 #[tokio::test(flavor = "multi_thread")]
 async fn reads_and_keeper_map_writes_on_the_newest_engine() {
     let work = WorkDir::new("ch-26").unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let (engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
     let live = Live { cluster, zookeeper, _work: work };
     // Declared last, so that it ends before its directory is removed.

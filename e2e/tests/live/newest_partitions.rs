@@ -6,8 +6,8 @@ use super::in_process;
 use super::publish::World;
 use super::{CONTROL, Live, clock, random};
 use publication_e2e::cluster::CLUSTER;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::{Authority, DistributedDdl, ReplicaCatalog, sql};
 use publication_protocol::admission::Terms;
 use publication_protocol::authority::Mutation;
@@ -34,7 +34,7 @@ const TABLES: &[&str] = &[
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
     let work = WorkDir::new("ch-26-partitions").unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let (engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
     let live = Live { cluster, zookeeper, _work: work };
     // Declared last, so that it ends before its directory is removed.
@@ -92,7 +92,7 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replicated_database_passes_on_every_change_but_a_replace() {
     let work = WorkDir::new("ch-26-log").unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let (_engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
     for statement in TABLES {
         cluster.sql(0, statement).await.unwrap();

@@ -3,10 +3,10 @@
 use super::clickhouse_support::{Script, Server};
 use super::live_spec;
 use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Lane, PUBLISHER};
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::manifests::CONTROL_DATABASE;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::catalog::probe::probe;
 use publication_operator::clickhouse::{Connection, ReplicaCatalog};
 use publication_protocol::admission::preflight::server_settings::SERVER_SETTING;
@@ -40,7 +40,7 @@ fn named(database: &str, table: &str) -> TableName {
 // proves: B-5, B-9, K04, K08, K19, K21, K13
 async fn facts_arrive(lane: Lane) {
     let work = WorkDir::new("preflight").unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let cluster = ClickHouseCluster::start(2, lane, zookeeper.address(), work.path()).await.unwrap();
     for table in ["orders", "orders__pub_1"] {
         cluster.table_with_rows("my_db", table, 5, 0).await.unwrap();

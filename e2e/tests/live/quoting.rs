@@ -2,9 +2,9 @@
 
 use super::in_process;
 use publication_e2e::cluster::{ClickHouseCluster, Lane};
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::paths;
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::sql::statement;
 use publication_protocol::sql::parse::{Ddl, Statement, TableName, parse_statement};
 use publication_protocol::sql::quoting::{identifier, literal};
@@ -133,7 +133,7 @@ fn unhex(text: &str) -> String {
 
 async fn on_a_server(name: &str, lane: Lane) {
     let work = WorkDir::new(name).unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let cluster = ClickHouseCluster::start(1, lane, zookeeper.address(), work.path()).await.unwrap();
     agree(name, &cluster).await;
 }
@@ -154,7 +154,7 @@ async fn agree(name: &str, cluster: &ClickHouseCluster) {
 #[tokio::test(flavor = "multi_thread")]
 async fn names_on_the_newest_engine() {
     let work = WorkDir::new("quoting-26-9").unwrap();
-    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
     let (_engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
     agree("quoting-26-9", &cluster).await;
 }

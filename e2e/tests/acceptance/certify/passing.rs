@@ -7,6 +7,7 @@ use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::{Lane, PUBLISHER};
 use publication_e2e::error::Context;
+use publication_e2e::keeper_server::Implementation;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use serde_json::json;
 
@@ -57,7 +58,8 @@ pub async fn report(s: &mut Stage) -> Result<()> {
     let report = certifier.run(s, &["--only", "second"], 0).await?;
     let (of, second) = (&report["environment"], &report["environment"]["servers"][1]);
     let found = json!([of["operatorVersion"], second["keeper"]["kind"], second["settings"]["insert_quorum"]]);
-    expect("what an administrator reads", &found, &json!([env!("CARGO_PKG_VERSION"), "ZooKeeper", "0"]))?;
+    let keeper = Implementation::selected()?.name();
+    expect("what an administrator reads", &found, &json!([env!("CARGO_PKG_VERSION"), keeper, "0"]))?;
     expect("the operator's grants", &of["grants"]["operator"].to_string().contains(PUBLISHER), &true)?;
     let shown = report.to_string();
     expect(&format!("{shown} has the server's settings"), &second["serverSettings"].is_object(), &true)?;

@@ -6,10 +6,10 @@ use crate::looks::{TARGET, text, truth};
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::cluster::{ClickHouseCluster, PUBLISHER};
 use publication_e2e::evidence::check_one_shot;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, CONTROL_DATABASE, PLATFORM, condition};
 use publication_e2e::proxy::StatementKind;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 
@@ -116,7 +116,7 @@ async fn repointed(s: &mut Stage) -> Result<()> {
     in_flight(s).await?;
     let slot = s.slot().await?;
     let dir = s.env.work.subdir("another")?;
-    let zookeeper = ZooKeeper::start(&dir).await?;
+    let zookeeper = KeeperServer::start(&dir).await?;
     let mut another = ClickHouseCluster::start(2, s.lane, zookeeper.address(), &dir).await?;
     another.set_password(PUBLISHER, s.env.cluster.publisher_password()).await?;
     another.create_database(CONTROL_DATABASE).await?;

@@ -10,10 +10,10 @@ use publication_e2e::ddl::{DdlEntry, count_kind};
 use publication_e2e::environment::FACADE_KEY;
 use publication_e2e::error::Context;
 use publication_e2e::keeper::{KEEPER_MAP_PREFIX, Keeper, KeeperRow};
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, CONTROL_DATABASE, PLATFORM, Publication, condition};
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -37,7 +37,7 @@ struct Beside {
 }
 
 impl Beside {
-    async fn start(s: &Stage, name: &str, at: &ZooKeeper, change: fn(&mut ClusterSpec)) -> Result<Self> {
+    async fn start(s: &Stage, name: &str, at: &KeeperServer, change: fn(&mut ClusterSpec)) -> Result<Self> {
         let name = format!("{}-{name}", s.database);
         let dir = s.env.work.subdir(&name)?;
         let mut spec = ClusterSpec::new(2, at.address(), &dir)?;
@@ -174,7 +174,7 @@ async fn root_when_ready(s: &Stage, name: &str) -> Result<String> {
 /// the members were given the prefix and restarted.
 // proves: B-4, B-6
 async fn refused_by_the_servers(s: &mut Stage) -> Result<()> {
-    let zookeeper = ZooKeeper::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
+    let zookeeper = KeeperServer::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
     let mut beside = Beside::start(s, "no-prefix", &zookeeper, |spec| spec.keeper_map_prefix.clear()).await?;
     beside.apply(s).await?;
     // 36: BAD_ARGUMENTS, "KeeperMap is disabled because 'keeper_map_path_prefix' config is not defined".
@@ -228,7 +228,7 @@ async fn refused_by_the_servers(s: &mut Stage) -> Result<()> {
 /// One member does not run the statement for now.
 // proves: B-6, S12
 async fn on_one_member(s: &mut Stage) -> Result<()> {
-    let zookeeper = ZooKeeper::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
+    let zookeeper = KeeperServer::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
     let beside = Beside::start(s, "partly", &zookeeper, |_| ()).await?;
     // For want of a right a server refuses the statement itself, and nothing comes into the queue.
     beside
@@ -283,7 +283,7 @@ async fn on_one_member(s: &mut Stage) -> Result<()> {
 async fn without_engine_grants(s: &mut Stage) -> Result<()> {
     const OFF: &str = "<access_control_improvements><table_engines_require_grant>false</table_engines_require_grant>\
                        </access_control_improvements>";
-    let zookeeper = ZooKeeper::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
+    let zookeeper = KeeperServer::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
     let mut beside = Beside::start(s, "no-engine-grant", &zookeeper, |_| ()).await?;
     beside.cluster.sql_everywhere(&format!("REVOKE TABLE ENGINE ON KeeperMap FROM {PUBLISHER}")).await?;
     beside.apply(s).await?;
@@ -312,7 +312,7 @@ async fn without_engine_grants(s: &mut Stage) -> Result<()> {
 /// it still has of the CREATE shows the way through; when that is gone, the CREATE is sent once more, and changes nothing.
 // proves: B-4, B-6
 async fn over_a_facade(s: &mut Stage) -> Result<()> {
-    let zookeeper = ZooKeeper::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
+    let zookeeper = KeeperServer::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
     let beside = Beside::start(s, "again", &zookeeper, |_| ()).await?;
     beside.apply(s).await?;
     let root = beside.ready(s).await?;

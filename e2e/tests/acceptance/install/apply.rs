@@ -178,7 +178,7 @@ async fn a_rebalance_and_a_backfill(new: &Newcomer<'_>) -> Result<()> {
     new.everywhere_gives("SELECT sum(total) FROM shop.daily", &half.to_string()).await
 }
 
-/// The test servers have no embedded Keeper, so ZooKeeper takes its place in the printed file.
+/// The test servers have no embedded Keeper, so the test's own Keeper takes its place in the printed file.
 async fn bare_server(s: &mut Stage) -> Result<()> {
     let without =
         ["zookeeper", "keeper_map_path_prefix", "distributed_ddl", "macros", "remote_servers", "query_log"];
@@ -190,7 +190,7 @@ async fn bare_server(s: &mut Stage) -> Result<()> {
     let has_advice = [keeper.contains("<enable_ipv6>false<"), rest.contains("<query_log remove=")];
     expect(&printed, &has_advice, &[true, true])?;
     let address = new.keeper.address();
-    let (_, port) = address.rsplit_once(':').context("ZooKeeper's port")?;
+    let (_, port) = address.rsplit_once(':').context("Keeper's port")?;
     let file = head.to_owned() + &rest.replace("<port>9181<", &format!("<port>{port}<"));
     new.cluster.member(0)?.spec.add_file("config.d/publication.xml", &file)?;
     new.cluster.restart(0).await?;

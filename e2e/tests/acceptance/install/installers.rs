@@ -8,10 +8,10 @@ use crate::looks::{self, CANDIDATE, TARGET};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::cluster::{ADMIN, Installation, Installer, Member, literal, query};
 use publication_e2e::error::Context;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{PLATFORM, Publication, condition};
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Result, paths};
 use serde_json::{Value, json};
 
@@ -30,7 +30,7 @@ const ODD_USER: &str = "the 'publisher` #1";
 struct Site {
     // Dropped in this order.
     servers: Installation,
-    _keeper: ZooKeeper,
+    _keeper: KeeperServer,
     name: String,
     guide: String,
     database: String,
@@ -42,7 +42,7 @@ impl Site {
         let guide = std::fs::read_to_string(paths::root().join("docs/getting-started/installers.md"))
             .context("guide")?;
         let name = format!("{}-{page}", s.database);
-        let keeper = ZooKeeper::start(&s.env.work.subdir(&format!("{name}-keeper"))?).await?;
+        let keeper = KeeperServer::start(&s.env.work.subdir(&format!("{name}-keeper"))?).await?;
         let dir = s.env.work.subdir(&name)?;
         let servers = Installation::start(installer, shards, keeper.address(), &dir, s.lane).await?;
         let database = if installer == Installer::Official { "default" } else { "shop" }.to_owned();

@@ -5,11 +5,11 @@ use crate::install::init::contains;
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::cluster::{ClickHouseCluster, ClusterSpec};
 use publication_e2e::error::Context;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::FaultProxy;
 use publication_e2e::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Result, paths};
 use serde_json::json;
 use std::process::{Output, Stdio};
@@ -23,7 +23,7 @@ pub struct Newcomer<'a> {
     /// `init` reaches the first server through it.
     pub proxy: FaultProxy,
     pub cluster: ClickHouseCluster,
-    pub keeper: ZooKeeper,
+    pub keeper: KeeperServer,
     /// It does not exist at first.
     pub namespace: String,
 }
@@ -36,7 +36,7 @@ impl<'a> Newcomer<'a> {
             .platform(|cluster| cluster["spec"]["access"][0]["namespaces"] = json!({"from": "Same"}))
             .await?;
         let namespace = format!("new-{}", stage.database);
-        let keeper = ZooKeeper::start(&stage.env.work.subdir(&format!("{namespace}-keeper"))?).await?;
+        let keeper = KeeperServer::start(&stage.env.work.subdir(&format!("{namespace}-keeper"))?).await?;
         let mut spec = ClusterSpec::sharded(shards, keeper.address(), &stage.env.work.subdir(&namespace)?)?;
         spec.publisher = false;
         let removed: String = without.iter().flat_map(|name| ["<", name, " remove='1'/>"]).collect();

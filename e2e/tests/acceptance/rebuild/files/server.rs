@@ -1,12 +1,12 @@
-//! The ClickHouse server that all case files share, with its ZooKeeper and the operator's control table.
+//! The ClickHouse server that all case files share, with its Keeper and the operator's control table.
 
 use crate::stage::expect;
 use publication_e2e::Result;
 use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Lane, PUBLISHER};
 use publication_e2e::error::Context;
+use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::manifests::CONTROL_DATABASE;
 use publication_e2e::workdir::WorkDir;
-use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::catalog::probe::probe;
 use publication_operator::clickhouse::{
     Authority, BootstrapOutcome, Connection, ConnectionSpec, DistributedDdl, Endpoint, Timeouts, TlsMaterial,
@@ -26,7 +26,7 @@ const SEND_DEADLINE: Duration = Duration::from_secs(180);
 /// The fields are dropped from the top, so the directory goes last.
 pub struct Server {
     pub cluster: ClickHouseCluster,
-    pub zookeeper: ZooKeeper,
+    pub zookeeper: KeeperServer,
     pub root: RootId,
     _work: WorkDir,
 }
@@ -34,7 +34,7 @@ pub struct Server {
 impl Server {
     pub async fn start(lane: Lane) -> Result<Self> {
         let work = WorkDir::new("rebuilds")?;
-        let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
+        let zookeeper = KeeperServer::start(&work.subdir("keeper")?).await?;
         let cluster = ClickHouseCluster::start(1, lane, zookeeper.address(), work.path()).await?;
         cluster.create_database(CONTROL_DATABASE).await?;
         let root = create_control_table(&cluster).await?;
