@@ -4,6 +4,7 @@ use super::age::{Creation, Creations, cannot_tell};
 use super::deletions::{Filled, Place};
 use super::{Terms, read_failures};
 use crate::observation::generation::GenerationIdentity;
+use crate::observation::parts::written_partition;
 use crate::record::{Load, OldTable, Positions, Record, ReplicaTables, Retained, Watch};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
@@ -32,7 +33,7 @@ pub struct LastWrite {
     /// The Keeper transaction, for a table in the default ensemble. ZooKeeper tells the one that committed the write, and
     /// ClickHouse Keeper the earlier one that gave it a block number.
     pub transaction: Option<i64>,
-    /// The transaction that last added parts, while the replication log has its entry. The log is cleaned, so no digest has this.
+    /// The transaction that last added parts or dropped the partition, while the replication log has its entry. The log is cleaned, so no digest has this.
     pub commit: Option<i64>,
     /// The highest block number or mutation version, also of a mutation that has yet to change a part.
     pub block: i64,
@@ -204,7 +205,8 @@ impl<'a> Writes<'a> {
     }
 
     fn later_writes(&self, partitions: &[String]) -> Vec<&LastWrite> {
-        let replaced = self.live.iter().filter(|it| is_replaced(&it.partition, partitions));
+        let replaced =
+            self.live.iter().filter(|write| is_replaced(written_partition(&write.partition), partitions));
         replaced.copied().filter(|write| write.follows(self.created)).collect()
     }
 }

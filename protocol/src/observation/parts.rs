@@ -9,6 +9,17 @@ use std::sync::Arc;
 /// A block number for each partition.
 pub type Ends = BTreeMap<String, u64>;
 
+/// A lightweight update of the partition `<id>` is a part in the partition `patch-<hash>-<id>`. This gives that `<id>`.
+pub fn patched_partition(partition: &str) -> Option<&str> {
+    let (_hash, id) = partition.strip_prefix("patch-")?.split_once('-')?;
+    Some(id)
+}
+
+/// The partition whose rows a new part of this one adds or changes.
+pub(crate) fn written_partition(partition: &str) -> &str {
+    patched_partition(partition).unwrap_or(partition)
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Parts {
     /// The active parts that have rows, ordered by partition and block.
@@ -163,8 +174,7 @@ impl Parts {
                 *highest = block.max(*highest);
             }
         };
-        // A lightweight update is a part in the partition `patch-<hash>-<id>`.
-        if let Some((_, id)) = part.partition.strip_prefix("patch-").and_then(|rest| rest.split_once('-')) {
+        if let Some(id) = patched_partition(&part.partition) {
             self.has_patches = true;
             let patches = self.patches.entry(id.to_owned()).or_default();
             *patches = patches.wrapping_add(part.checksum).wrapping_add(data_version);

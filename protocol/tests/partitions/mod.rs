@@ -3,6 +3,7 @@
 mod faults;
 mod servers;
 mod sets;
+mod updates;
 mod writers;
 
 use crate::support::build::{self, ALIEN, NEW, OLD, TARGET};

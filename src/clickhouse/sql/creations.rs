@@ -10,7 +10,7 @@ const MODIFIED: &str = "toInt64(modification_time)";
 /// Joins would cost the server more than these reads.
 ///
 /// Inactive parts count as writes, because they are older than what they were merged into. An entry of the replication log stands for
-/// the partition to which it adds parts. `system.zookeeper` shows the default ensemble only.
+/// the partition to which it adds parts, or which it drops. `system.zookeeper` shows the default ensemble only.
 ///
 /// An entry has the time by the clock of the replica that wrote it, and its node has the time by Keeper's. Their difference is read for
 /// each such replica. Only that replica may use it, because the entry's time is in its time zone.
@@ -19,6 +19,8 @@ pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 5
         format!("database = {} AND {it} IN ({})", literal(database), literals(tables.iter().copied()))
     });
     let adds_parts = literal(r"\n(?:get\n|attach\n|REPLACE_RANGE\ndrop_range_name: )([^_\n]+)_");
+    // Only the drop of a whole partition has this level. The server drops single parts by itself.
+    let drops_all = literal(r"\n(?:drop|detach)\n([^_\n]+)_\d+_\d+_999999999");
     let [writer, written] =
         ["source replica", "create_time"].map(|it| literal(&format!(r"\n{it}: ([^\n]+)")));
     [
@@ -36,7 +38,7 @@ pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 5
         ),
         // A server refuses an empty list of paths, so the root is always in it.
         format!(
-            "SELECT path, if(endsWith(path, '/log') AND startsWith(name, 'log-'), extract(value, {adds_parts}), name) AS child, \
+            "SELECT path, if(endsWith(path, '/log') AND startsWith(name, 'log-'), extract(value, {adds_parts}) || extract(value, {drops_all}), name) AS child, \
              toInt64(max(ctime)), max(czxid), max(pzxid), maxMap(map(if(endsWith(path, '/log'), extract(value, {writer}), ''), \
              toInt64(ctime) - toInt64(toDateTimeOrZero(extract(value, {written}), serverTimezone())))) \
              FROM system.zookeeper WHERE path IN (SELECT arrayJoin(arrayPushBack(groupArrayArray(\

@@ -34,21 +34,23 @@ async fn row_policy(s: &mut Stage) -> Result<()> {
     s.published(5).await
 }
 
-/// ClickHouse Keeper leaves a partition's `pzxid` at the time when the insert got its block number. The proxy shows a time before
-/// the candidate was created, while the replication log is the real one.
+/// ClickHouse Keeper leaves a partition's `pzxid` at the time when a statement got its block number. No test can hold a statement
+/// between that and its commit. So the proxy shows a time before the candidate was created, while the replication log is the real one.
 // proves: X-6
 async fn late_commit(s: &mut Stage) -> Result<()> {
     let nodes =
         Overlay::table("system.zookeeper", "*, czxid, pzxid, ctime, cversion, numChildren, dataLength");
     s.env.overlay(&nodes.change("endsWith(path, '/block_numbers')", &[("pzxid", "czxid")]));
-    for (is_late, outcome, rows) in [(true, "Failed", 4), (false, "Succeeded", 5)] {
+    for (late, outcome, rows) in [
+        ("INSERT INTO {db}.orders VALUES (7, '')", "Failed", 4),
+        ("ALTER TABLE {db}.orders DROP PARTITION tuple() SETTINGS alter_sync = 2", "Failed", 0),
+        ("SELECT 1", "Succeeded", 5),
+    ] {
         s.fresh_database().await?;
         let (cluster, database) = (&s.env.cluster, &s.database);
         cluster.table_with_rows(database, TARGET, 3, 0).await?;
         cluster.table_with_rows(database, CANDIDATE, 5, 100).await?;
-        if is_late {
-            cluster.sql(0, &format!("INSERT INTO {database}.{TARGET} VALUES (7, '')")).await?;
-        }
+        s.on_first(late).await?;
         // The entry of a merge is no write.
         cluster.sql(0, &format!("OPTIMIZE TABLE {database}.{TARGET} FINAL SETTINGS alter_sync = 2")).await?;
         s.env.publish(&s.publication(5)).await?;

@@ -5,6 +5,7 @@ mod deletions;
 mod judge;
 mod partitions;
 mod tables;
+mod updates;
 
 use crate::case::{Case, case};
 use crate::looks::text;
@@ -36,6 +37,11 @@ const CASES: &[Case] = &[
     case("deletion_that_is_pending_is_a_write", ONE_SERVER, |s| Box::pin(deletions::pending(s))),
     case("deletion_of_other_rows_is_no_write", ONE_SERVER, |s| Box::pin(deletions::unrelated(s))),
     case("deletion_needs_the_part_log", ONE_SERVER, |s| Box::pin(deletions::without_the_log(s))),
+    case("update_that_spans_the_load_is_a_write", 2, |s| Box::pin(updates::spanning(s))),
+    case("update_that_spans_the_load_on_one_server", ONE_SERVER, |s| Box::pin(updates::spanning(s))),
+    case("update_that_still_runs_is_awaited", 2, |s| Box::pin(updates::running(s))),
+    case("update_that_still_runs_on_one_server", ONE_SERVER, |s| Box::pin(updates::running(s))),
+    case("update_that_a_replace_erases_is_reported", 2, |s| Box::pin(updates::erased(s))),
     case("delay_gives_no_writer_an_error", 2, |s| Box::pin(partitions::other_writers(s))),
     case("delay_is_taken_away_after_a_kill", 2, |s| Box::pin(partitions::own_settings(s))),
     case("delay_waits_for_a_query_that_escapes_it", 2, |s| Box::pin(partitions::escaping_query(s))),
@@ -109,28 +115,35 @@ async fn retired(s: &Stage) -> Result<BTreeSet<String>> {
     Ok(s.tables_of(0).await?.into_keys().filter(|name| name.contains("__retired_")).collect())
 }
 
-/// Starts an insert into `orders` that stores this id when [`SlowInsert::end`] is called.
-struct SlowInsert(tokio::task::JoinHandle<Result<String>>);
+/// A write to `orders` that takes effect when [`SlowWrite::end`] is called.
+struct SlowWrite(tokio::task::JoinHandle<Result<String>>);
 
-impl SlowInsert {
-    async fn start(s: &Stage, id: u64, settings: &'static [(&str, &str)]) -> Result<Self> {
-        // Each block asks the gate again, and the first that finds it open ends the query.
-        s.on_first(
-            "CREATE TABLE IF NOT EXISTS {db}.gate (key UInt8, open UInt8) ENGINE = Join(ANY, LEFT, key)",
-        )
-        .await?;
-        let insert = format!(
-            "INSERT INTO {db}.orders (id) SELECT {id} FROM system.numbers \
-             WHERE joinGet('{db}.gate', 'open', toUInt8(sleepEachRow(0.05) * number)) = 1 LIMIT 1 SETTINGS max_block_size = 1",
-            db = s.database
-        );
+impl SlowWrite {
+    /// Stores this id.
+    async fn insert(s: &Stage, id: u64, settings: &'static [(&str, &str)]) -> Result<Self> {
+        Self::start(s, format!("INSERT INTO {}.orders (id) {}", s.database, gated(s, id)), settings).await
+    }
+
+    /// A lightweight UPDATE that gives this id the value `updated`.
+    async fn update(s: &Stage, id: u64) -> Result<Self> {
+        let update =
+            format!("UPDATE {}.orders SET value = 'updated' WHERE id IN ({})", s.database, gated(s, id));
+        let settings =
+            &[("allow_experimental_lightweight_update", "1"), ("allow_nondeterministic_mutations", "1")];
+        Self::start(s, update, settings).await
+    }
+
+    async fn start(s: &Stage, statement: String, settings: &'static [(&str, &str)]) -> Result<Self> {
+        s.on_first("CREATE TABLE {db}.gate (key UInt8, open UInt8) ENGINE = Join(ANY, LEFT, key)").await?;
         let client = s.env.cluster.member(0)?.client();
         let task = tokio::spawn(async move {
-            client.sql_with(&insert, &[&[("query_id", "slow-insert")], settings].concat()).await
+            let own = [("query_id", "slow-write"), ("max_block_size", "1")];
+            client.sql_with(&statement, &[&own, settings].concat()).await
         });
-        eventually(SOON, "the insert runs", || async {
+        eventually(SOON, "the write runs", || async {
             let running =
-                s.on_first("SELECT count() FROM system.processes WHERE query_id = 'slow-insert'").await?;
+                "SELECT count() FROM system.processes WHERE query_id = 'slow-write' AND read_rows > 0";
+            let running = s.on_first(running).await?;
             Ok(Seen::when(running == "1", running))
         })
         .await?;
@@ -139,6 +152,14 @@ impl SlowInsert {
 
     async fn end(self, s: &Stage) -> Result<()> {
         s.on_first("INSERT INTO {db}.gate VALUES (0, 1)").await?;
-        self.0.await.context("the slow insert")?.map(drop)
+        self.0.await.context("the slow write")?.map(drop)
     }
+}
+
+/// Selects the id. Each block asks the gate again, and the first that finds it open ends the query.
+fn gated(s: &Stage, id: u64) -> String {
+    format!(
+        "SELECT {id} FROM system.numbers WHERE joinGet('{}.gate', 'open', toUInt8(sleepEachRow(0.05) * number)) = 1 LIMIT 1",
+        s.database
+    )
 }

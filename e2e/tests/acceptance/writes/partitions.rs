@@ -1,6 +1,6 @@
 //! T-6: the inserts into a target wait while its partitions are replaced.
 
-use super::{KEYS, SlowInsert, build, candidate, ends, has_ids, publish, says};
+use super::{KEYS, SlowWrite, build, candidate, ends, has_ids, publish, says};
 use crate::partitions::grant;
 use crate::rollback::command;
 use crate::stage::{SOON, Stage, expect};
@@ -16,7 +16,7 @@ use std::time::Duration;
 const ENGINES: &str = "SELECT DISTINCT extract(engine_full, 'SETTINGS.*') FROM system.tables WHERE database = '{db}' AND startsWith(name, 'orders')";
 
 /// Applies the publication, and holds its first ALTER with these words.
-async fn held_at(s: &Stage, publication: &Publication, words: &str) -> Result<Installed> {
+pub(super) async fn held_at(s: &Stage, publication: &Publication, words: &str) -> Result<Installed> {
     let held = s.env.rule(s.fault(Fault::HoldRequest, StatementKind::Alter).containing(words))?;
     s.env.publish(publication).await?;
     held.reached(1, SOON).await.map(|()| held)
@@ -103,7 +103,7 @@ pub async fn escaping_query(s: &mut Stage) -> Result<()> {
     build(s, "orders", &[1]).await?;
     let publication = candidate(s, "part_1", 2).await?;
     let held = held_at(s, &publication, "parts_to_delay_insert").await?;
-    let insert = SlowInsert::start(s, 7, &[("parts_to_delay_insert", "500")]).await?;
+    let insert = SlowWrite::insert(s, 7, &[("parts_to_delay_insert", "500")]).await?;
     held.release();
     let names_it = |object: &Value| says(&object["status"]["error"], "sets parts_to_delay_insert").ok();
     s.wait(&publication.name, "a wait for the insert", names_it).await?;

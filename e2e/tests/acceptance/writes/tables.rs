@@ -1,6 +1,6 @@
 //! G-7: writes that reach the old table after the last check.
 
-use super::{KEYS, SlowInsert, build, candidate, ends, has_ids, publish, retired, says, statement};
+use super::{KEYS, SlowWrite, build, candidate, ends, has_ids, publish, retired, says, statement};
 use crate::publish::desk::{Desk, rows};
 use crate::rollback::{cluster_condition, keep};
 use crate::stage::{SOON, Stage, expect};
@@ -45,9 +45,9 @@ pub async fn running(s: &mut Stage) -> Result<()> {
     build(s, "orders", &[1]).await?;
     let publication = candidate(s, "pub_1", 2).await?;
     let held = dispatched(s, &publication).await?;
-    let insert = SlowInsert::start(s, 7, &[]).await?;
+    let insert = SlowWrite::insert(s, 7, &[]).await?;
     held.release();
-    let names_it = |object: &serde_json::Value| says(&object["status"]["error"], "query slow-insert").ok();
+    let names_it = |object: &serde_json::Value| says(&object["status"]["error"], "query slow-write").ok();
     s.wait(&publication.name, "a wait for the insert", names_it).await?;
     has_ids(s, "orders", "2").await?;
     insert.end(s).await?;

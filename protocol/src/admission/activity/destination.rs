@@ -35,6 +35,12 @@ pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
     found.into_iter().flatten().collect()
 }
 
+/// Whether the statement is an UPDATE, a DELETE or an ALTER of this table's rows.
+pub(super) fn changes_rows_of(query: &RunningQuery, table: &TableName) -> bool {
+    let is_change = |verb: &Token| ["UPDATE", "DELETE", "ALTER"].iter().any(|word| verb.is_word(word));
+    lex(&query.head).first().is_some_and(is_change) && of_query(query).contains(table)
+}
+
 /// What follows the table, or the table function, of an INSERT.
 pub(crate) fn after_destination(query: &RunningQuery) -> Vec<Token> {
     let tokens = lex(&query.head);

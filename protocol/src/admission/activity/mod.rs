@@ -20,6 +20,7 @@ pub(crate) use feeders::feeders;
 pub(crate) use inlets::Inlets;
 pub use profile::{DDL_SETTINGS, ddl_forbidden};
 pub(crate) use under_way::{Drain, Write, Writer, under_way};
+pub(crate) use writers::running_change;
 
 use crate::admission::preflight::hidden::hidden_definitions;
 use crate::observation::inventory::{Inventory, Replica};

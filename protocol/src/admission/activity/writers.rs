@@ -1,6 +1,7 @@
 //! N-2, N-3: follows every write in flight through forwarding tables and materialized views to the two names.
 
-use super::{Inlets, ReplicaActivity};
+use super::destination::changes_rows_of;
+use super::{ActivityAnswer, Inlets, ReplicaActivity};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -15,6 +16,7 @@ pub(super) const ID_BYTES_MAX: usize = 80;
 
 const PAUSE_WRITERS: &str =
     "Pause the writers to the target until the publication has succeeded. The operator continues by itself.";
+const AWAIT_THE_CHANGE: &str = "The operator continues by itself when that query has ended. If it changes a listed partition, build a new candidate afterwards.";
 
 /// Writers to the candidate are waited for, writers to the target are a warning. One finding for each name and replica.
 ///
@@ -46,6 +48,20 @@ pub(super) fn findings(names: &Names, replicas: &[(String, &ReplicaActivity)]) -
         Rule::N3.waits(ErrorCode::DependentsPresent, message).remedied(PAUSE_WRITERS)
     });
     waits.chain(warnings).collect()
+}
+
+/// a statement that changes the target's rows takes its block number when it starts, which can be before the candidate was
+/// created. Nothing shows it as a later write until it commits, and the block numbers that T-6 compares may never do.
+pub(crate) fn running_change(names: &Names, answer: &ActivityAnswer) -> Option<Finding> {
+    let target = TableName { database: names.database.clone(), table: names.target.clone() };
+    let queries = answer.replicas.iter().flat_map(|replica| &replica.queries);
+    let id = queries.filter(|query| changes_rows_of(query, &target)).map(|query| &query.id).min()?;
+    let message = format!(
+        "target: query {} is changing rows of {}, and the operator cannot tell in which partitions until it has ended",
+        printable(id, ID_BYTES_MAX),
+        names.target
+    );
+    Some(Rule::X6.waits(ErrorCode::DependentsPresent, message).remedied(AWAIT_THE_CHANGE))
 }
 
 /// Sorted, so that the same writers give the same message at each reconcile.

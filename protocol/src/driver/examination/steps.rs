@@ -361,8 +361,12 @@ impl<'a> Examination<'a> {
             let answer = self.facts.deletions.as_ref().ok_or_else(|| Read::Deletions(ask()))?;
             deletions::judge(names, &filled, answer)?;
         }
-        // Nothing tells which partitions a running INSERT will reach.
-        let writers = warnings.iter().filter(|it| it.is_about(Rule::N3) && !names.is_partial());
+        // Nothing tells which partitions a running INSERT will reach. It takes its block numbers last, so T-6 sees them.
+        if names.is_partial() {
+            let change = self.activity().and_then(|answer| activity::running_change(names, answer));
+            return pass_unless(change.into_iter().collect());
+        }
+        let writers = warnings.iter().filter(|it| it.is_about(Rule::N3));
         pass_unless(writers.cloned().map(in_flight).collect())
     }
 

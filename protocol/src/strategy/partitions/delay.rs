@@ -10,6 +10,7 @@ use crate::authority::local::LocalOutcome;
 use crate::observation::generation::TableFact;
 use crate::observation::inventory::Replica;
 use crate::observation::partitions::{Answering, TableLog};
+use crate::observation::parts::written_partition;
 use crate::observation::replicas::ReplicasAnswer;
 use crate::record::{Guard, LateWrites, Partial, PartialStep};
 use crate::sql::local::Local;
@@ -160,9 +161,9 @@ impl Replacement<'_> {
             let shows = |log: &TableLog| {
                 let mut own = log.replacements.iter().filter(|(_, id, own)| *own && id == it.partition);
                 own.any(|(replaced, ..)| {
-                    log.additions
-                        .iter()
-                        .any(|(entry, id)| id == it.partition && it.log_index < *entry && entry < replaced)
+                    log.additions.iter().any(|(entry, id)| {
+                        written_partition(id) == it.partition && it.log_index < *entry && entry < replaced
+                    })
                 })
             };
             it.replicas.iter().any(|(_, its)| its.log.as_ref().is_some_and(shows))
