@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use tokio::sync::Barrier;
-use zookeeper_client::{Acls, CreateMode};
 
 use crate::Environment;
-use crate::cluster::MemberSpec;
+use crate::cluster::{MemberSpec, literal};
 use crate::error::{Context, Result};
 use crate::evidence::{QUEUE_IN_KEEPER, QUEUE_TABLE};
 use crate::keeper::DDL_QUEUE;
@@ -35,28 +34,22 @@ impl Environment {
     pub async fn add_finished_entries(&self, text: &str, entries: usize) -> Result<Vec<String>> {
         let client = self.keeper().client().await?;
         let queue = client.check_stat(DDL_QUEUE).await.context(DDL_QUEUE)?.context(DDL_QUEUE)?;
-        // ZooKeeper numbers a child by the children created so far, and shows that count with the deletions added.
+        // Keeper numbers a child by the children created so far, and shows that count with the deletions added.
         let first = (queue.cversion + queue.num_children) as usize / 2;
         let names: Vec<String> =
             (first..first + entries).map(|number| format!("query-{number:010}")).collect();
-        let options = CreateMode::Persistent.with_acls(Acls::anyone_all());
+        let nodes_of = |name: &String| {
+            let entry = format!("{DDL_QUEUE}/{name}");
+            let hosts = self.cluster.spec.members.iter().map(MemberSpec::ddl_host_id);
+            let results =
+                String::from_iter(hosts.map(|host| format!(", ('{entry}/finished', '{host}', '0\\n')")));
+            format!("('{DDL_QUEUE}', '{name}', {}), ('{entry}', 'active', ''){results}", literal(text))
+        };
+        // One transaction has an entry and its results, because a server would execute an entry without them.
         for batch in names.chunks(AT_ONCE) {
-            let mut creates = client.new_multi_writer();
-            for name in batch {
-                let results = self
-                    .cluster
-                    .spec
-                    .members
-                    .iter()
-                    .map(|m| (format!("/finished/{}", m.ddl_host_id()), "0\n"));
-                let nodes = [(String::new(), text), ("/active".to_owned(), ""), ("/finished".to_owned(), "")];
-                for (node, data) in nodes.into_iter().chain(results) {
-                    creates
-                        .add_create(&format!("{DDL_QUEUE}/{name}{node}"), data.as_bytes(), &options)
-                        .context(node)?;
-                }
-            }
-            creates.commit().await.context("add entries to the DDL queue")?;
+            let nodes = Vec::from_iter(batch.iter().map(nodes_of)).join(", ");
+            let insert = format!("INSERT INTO system.zookeeper (path, name, value) VALUES {nodes}");
+            self.cluster.member(0)?.sql_with(&insert, &[("async_insert", "0")]).await?;
         }
         Ok(names)
     }

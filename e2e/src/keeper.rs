@@ -50,14 +50,14 @@ impl Keeper {
 
     /// A session of its own, which disconnects when it is dropped.
     ///
-    /// Inside a transaction the library always creates with `Create2`, so cases that run on the official Keeper 25.8 must not do that.
+    /// Inside a transaction the library always creates with `Create2`, so let a server do that, with an INSERT into `system.zookeeper`.
     pub async fn client(&self) -> Result<zk::Client> {
         let connector = zk::Client::connector()
             .with_connection_timeout(CONNECT_WITHIN)
             // A detached client sends no Close. ClickHouse Keeper does not answer one, so the library would reconnect,
             // get a new session and send Close again, without end.
             .with_detached()
-            // For ZooKeeper 3.4 the library sends `Create` instead of `Create2`, which ClickHouse Keeper 25.8 lacks.
+            // For ZooKeeper 3.4 the library sends `Create` instead of `Create2`, which ClickHouse Keeper does not accept.
             .with_server_version(3, 4, 0);
         let connected = tokio::time::timeout(CONNECT_WITHIN * 2, connector.connect(&self.address)).await;
         connected.context("connect to Keeper")?.context("connect to Keeper")
@@ -161,19 +161,6 @@ impl Keeper {
         let client = self.client().await?;
         client.set_data(&format!("{path}/logs_to_keep"), b"1", None).await.context("set logs_to_keep")?;
         self.delete(vec![format!("{path}/log/{entry}")]).await
-    }
-
-    /// Registers a replica of a database with the address of another one, and without a server. That is what remains of a
-    /// server that was removed without `DROP DATABASE`.
-    pub async fn leave_database_replica(&self, database: &str, name: &str, like: &str) -> Result<()> {
-        let (client, replicas) = (self.client().await?, format!("{}/replicas", database_path(database)));
-        let options = zk::CreateMode::Persistent.with_acls(zk::Acls::anyone_all());
-        let mut creates = client.new_multi_writer();
-        for child in ["", "/log_ptr", "/digest", "/replica_group"] {
-            let (value, _) = read(&client, &format!("{replicas}/{like}{child}")).await?.context(like)?;
-            creates.add_create(&format!("{replicas}/{name}{child}"), &value, &options).context(name)?;
-        }
-        creates.commit().await.context("register a replica").map(|_| ())
     }
 
     async fn delete(&self, mut paths: Vec<String>) -> Result<()> {

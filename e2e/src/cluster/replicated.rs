@@ -45,6 +45,19 @@ impl ClickHouseCluster {
         .await
     }
 
+    /// Registers a replica of the database with the first member's address, and without a server. That is what remains of a
+    /// server that was removed without `DROP DATABASE`.
+    pub async fn leave_database_replica(&self, database: &str, name: &str) -> Result<()> {
+        let (replicas, like) = (format!("{}/replicas", database_path(database)), self.database_replica(0)?);
+        let copy = format!(
+            "INSERT INTO system.zookeeper (path, name, value) \
+             SELECT replaceOne(path, '{like}', '{name}') AS new_path, replaceOne(name, '{like}', '{name}') AS new_name, value \
+             FROM system.zookeeper WHERE path IN ('{replicas}', '{replicas}/{like}') \
+             AND name IN ('{like}', 'log_ptr', 'digest', 'replica_group')"
+        );
+        self.sql(0, &copy).await.map(drop)
+    }
+
     /// The member's name in every `Replicated` database.
     pub fn database_replica(&self, member: usize) -> Result<String> {
         let spec = &self.member(member)?.spec;

@@ -16,6 +16,9 @@
         <users_without_row_policies_can_read_rows>true</users_without_row_policies_can_read_rows>
     </access_control_improvements>
 
+    <!-- An INSERT into system.zookeeper creates several nodes in one transaction, which our own client cannot do on ClickHouse Keeper. -->
+    <allow_zookeeper_write>true</allow_zookeeper_write>
+
     <!-- Tests flush these when they read them. -->
     <query_log>
         <database>system</database>

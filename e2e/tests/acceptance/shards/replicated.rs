@@ -73,7 +73,7 @@ async fn other_replicas(s: &mut Stage) -> Result<()> {
     let (cluster, database) = (&s.env.cluster, &s.database);
     let path = database_path(database);
     s.sharded_tables(&[2, 1], &[3, 4]).await?;
-    s.env.keeper().leave_database_replica(database, "03|r9", &cluster.database_replica(0)?).await?;
+    cluster.leave_database_replica(database, "03|r9").await?;
     let message = format!("database: {database} also has replica 'r9' of shard '03' at ");
     says(&plan(s, 1).await?["findings"], "block", &message)?;
     says(&doctor(s, &[]).await?["checks"], "warn", &message)?;

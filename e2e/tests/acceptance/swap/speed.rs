@@ -25,7 +25,7 @@ pub const CASES: &[Case] = &[
 
 /// A server's work is in its SELECT clauses, however they are spread over queries. `budgets.rs` counts them with the usual source.
 /// One of these is the preflight's look for detached parts.
-const CLAUSES_MAX: usize = 65;
+const CLAUSES_MAX: usize = 67;
 const KEEPER_REQUESTS_MAX: u64 = 4_000;
 const ROUND_TRIPS_MAX: usize = 34;
 /// A busy machine answers a statement late, and once a minute each server walks its whole queue to delete old entries. Neither
