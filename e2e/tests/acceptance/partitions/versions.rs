@@ -124,7 +124,7 @@ async fn publish_beside_a_reader(s: &Stage) -> Result<()> {
     grant(s).await?;
     let (server, id) = (s.env.cluster.member(0)?.client(), s.database.clone());
     let slow = format!(
-        "SELECT sleepEachRow(0.1) FROM {id}.{TARGET} ARRAY JOIN range(1000) AS n WHERE NOT ignore(value) \
+        "SELECT sleepEachRow(100) FROM {id}.{TARGET} WHERE NOT ignore(value) \
          SETTINGS max_block_size = 1, function_sleep_max_microseconds_per_block = 0, max_threads = 1"
     );
     let running = format!("SELECT count() FROM system.processes WHERE query_id = '{id}' AND read_rows > 0");
