@@ -20,6 +20,8 @@ const PUBLICATIONS_0_1_6: &str = include_str!("../../tests/fixtures/0.1.6/cluste
 const REBUILDS_0_1_6: &str = include_str!("../../tests/fixtures/0.1.6/tablerebuilds.jsonl");
 const PUBLICATIONS_0_1_7: &str = include_str!("../../tests/fixtures/0.1.7/clusterpublications.jsonl");
 const REBUILDS_0_1_7: &str = include_str!("../../tests/fixtures/0.1.7/tablerebuilds.jsonl");
+const PUBLICATIONS_0_2_0: &str = include_str!("../../tests/fixtures/0.2.0/clusterpublications.jsonl");
+const REBUILDS_0_2_0: &str = include_str!("../../tests/fixtures/0.2.0/tablerebuilds.jsonl");
 
 fn payload(row: &Value) -> Payload {
     let column = |name: &str| row[name].as_str().unwrap().to_owned();
@@ -127,6 +129,14 @@ fn objects_with_the_fields_of_0_1_7_keep_their_operation_ids() {
     assert_ne!(operation_ids_kept(clusters, PUBLICATIONS_0_1_7, records), 0);
 }
 
+// proves: A-2
+#[test]
+fn objects_with_the_fields_of_0_2_0_keep_their_operation_ids() {
+    let clusters = include_str!("../../tests/fixtures/0.2.0/publicationclusters.jsonl");
+    let records = include_str!("../../tests/fixtures/0.2.0/records.jsonl");
+    assert_ne!(operation_ids_kept(clusters, PUBLICATIONS_0_2_0, records), 0);
+}
+
 /// With another digest, a tool that creates such an object again would run it a second time.
 // proves: O-1, Y-20
 #[test]
@@ -151,10 +161,16 @@ fn a_rebuild_that_succeeded_under_0_1_6_is_in_its_list_of_past_rebuilds() {
 // proves: A-2, O-1
 #[test]
 fn a_released_rebuild_finds_its_publication() {
-    let lines =
-        [PUBLICATIONS_0_1_3, PUBLICATIONS_0_1_4, PUBLICATIONS_0_1_5, PUBLICATIONS_0_1_6, PUBLICATIONS_0_1_7]
-            .into_iter()
-            .flat_map(str::lines);
+    let lines = [
+        PUBLICATIONS_0_1_3,
+        PUBLICATIONS_0_1_4,
+        PUBLICATIONS_0_1_5,
+        PUBLICATIONS_0_1_6,
+        PUBLICATIONS_0_1_7,
+        PUBLICATIONS_0_2_0,
+    ]
+    .into_iter()
+    .flat_map(str::lines);
     let publications: Vec<Value> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
     // A rebuild that has found the table unchanged has no publication.
     let switched = REBUILDS_0_1_4.lines().filter(|line| !line.contains(r#""reason":"Unchanged""#));
@@ -163,6 +179,7 @@ fn a_released_rebuild_finds_its_publication() {
         .lines()
         .chain(REBUILDS_0_1_6.lines())
         .chain(REBUILDS_0_1_7.lines())
+        .chain(REBUILDS_0_2_0.lines())
         .filter(|line| line.contains(r#""publication":"#));
     for line in REBUILDS_0_1_3.lines().chain(switched).chain(begun) {
         let today = serde_json::to_value(rebuild::publication(&serde_json::from_str(line).unwrap())).unwrap();

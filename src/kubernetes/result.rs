@@ -302,6 +302,17 @@ mod tests {
 
     // proves: H-4, O-1
     #[test]
+    fn the_annotations_of_0_2_0_match_their_objects() {
+        use crate::api::{ClusterPublication, PublicationSet};
+        with_results::<ClusterPublication>(include_str!(
+            "../../tests/fixtures/0.2.0/clusterpublications.jsonl"
+        ));
+        with_results::<PublicationSet>(include_str!("../../tests/fixtures/0.2.0/publicationsets.jsonl"));
+        with_results::<TableRebuild>(include_str!("../../tests/fixtures/0.2.0/tablerebuilds.jsonl"));
+    }
+
+    // proves: H-4, O-1
+    #[test]
     fn the_annotations_of_0_1_6_match_their_objects() {
         use crate::api::{ClusterPublication, PublicationPrune, PublicationSet, PublicationVerdict};
         with_results::<ClusterPublication>(include_str!(

@@ -1,7 +1,7 @@
-//! What releases 0.1.1 to 0.1.7 stored: records in format 2, with the features of each, and their receipts.
+//! What releases 0.1.1 to 0.2.0 stored: records in format 2, with the features of each, and their receipts.
 
 use super::records::raw;
-use super::{BACKFILLS, FEATURES, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, stored_by, text};
+use super::{BACKFILLS, FEATURES, GUARDS, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, stored_by, text};
 use publication_operator::receipts::DOCUMENT_KEY;
 use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::receipt::{Document, verify};
@@ -39,6 +39,7 @@ fn a_record_of_any_feature_opens_and_is_written_back_unchanged() {
     assert!(written_back(TAILS).contains("rebuild"));
     assert!(written_back(UNIONS).contains("rebuild"));
     assert!(written_back(IMPORTS).contains("set"));
+    assert!(written_back(GUARDS).is_superset(&["lateWrites", "partial", "watch"].map(String::from).into()));
 }
 
 // proves: B-5, O-2
@@ -74,4 +75,5 @@ fn every_receipt_verifies_and_matches_its_record() {
     assert!(verified(TAILS).contains(&2));
     assert!(verified(UNIONS).contains(&2));
     assert!(verified(IMPORTS).contains(&2));
+    assert!(verified(GUARDS).contains(&2));
 }

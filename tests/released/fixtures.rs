@@ -11,6 +11,7 @@ pub const LEDGERS: &str = "0.1.4";
 pub const TAILS: &str = "0.1.5";
 pub const UNIONS: &str = "0.1.6";
 pub const IMPORTS: &str = "0.1.7";
+pub const GUARDS: &str = "0.2.0";
 
 pub fn fixture(name: &str) -> String {
     fixture_of(FIRST, name)

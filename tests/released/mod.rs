@@ -14,6 +14,6 @@ mod words;
 
 use crate::checkout::root;
 use fixtures::{
-    BACKFILLS, FEATURES, FIRST, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, fixture, stored,
-    stored_by, text,
+    BACKFILLS, FEATURES, FIRST, GUARDS, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, fixture,
+    stored, stored_by, text,
 };

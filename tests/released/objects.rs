@@ -1,7 +1,8 @@
 //! Objects of every kind, with their status.
 
 use super::{
-    BACKFILLS, FEATURES, FIRST, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text,
+    BACKFILLS, FEATURES, FIRST, GUARDS, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by,
+    text,
 };
 use publication_operator::api::{
     ClusterPublication, PublicationApproval, PublicationCluster, PublicationSet, PublicationVerdict,
@@ -41,8 +42,10 @@ fn the_types_keep_every_field() {
     round_trip::<PublicationSet>(UNIONS, "publicationsets");
     round_trip::<PublicationApproval>(UNIONS, "publicationapprovals");
     round_trip::<TablePlacement>(UNIONS, "tableplacements");
-    round_trip::<ClusterPublication>(IMPORTS, "clusterpublications");
-    round_trip::<PublicationCluster>(IMPORTS, "publicationclusters");
-    round_trip::<PublicationSet>(IMPORTS, "publicationsets");
-    round_trip::<PublicationApproval>(IMPORTS, "publicationapprovals");
+    for release in [IMPORTS, GUARDS] {
+        round_trip::<ClusterPublication>(release, "clusterpublications");
+        round_trip::<PublicationCluster>(release, "publicationclusters");
+        round_trip::<PublicationSet>(release, "publicationsets");
+        round_trip::<PublicationApproval>(release, "publicationapprovals");
+    }
 }

@@ -1,7 +1,7 @@
-//! The rows in which releases 0.1.2 to 0.1.7 kept a rebuild's progress.
+//! The rows in which releases 0.1.2 to 0.2.0 kept a rebuild's progress.
 
 use super::records::raw;
-use super::{BACKFILLS, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, GUARDS, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text};
 use publication_protocol::record::RawRow;
 use publication_protocol::record::rebuild::Rebuild;
 use serde_json::Value;
@@ -131,13 +131,15 @@ fn a_union_of_copies_in_any_stage_is_written_back_unchanged() {
 
 // proves: O-1
 #[test]
-fn a_rebuild_or_backfill_of_0_1_7_in_any_stage_is_written_back_unchanged() {
-    let mut stages = BTreeSet::new();
-    for (row, rebuild) in opened(IMPORTS) {
-        assert_eq!(serde_json::to_string(&rebuild).unwrap(), row.payload);
-        stages.insert((row.payload.contains(r#""backfill":"#), row.phase));
+fn a_rebuild_or_backfill_since_0_1_7_in_any_stage_is_written_back_unchanged() {
+    for release in [IMPORTS, GUARDS] {
+        let mut stages = BTreeSet::new();
+        for (row, rebuild) in opened(release) {
+            assert_eq!(serde_json::to_string(&rebuild).unwrap(), row.payload);
+            stages.insert((row.payload.contains(r#""backfill":"#), row.phase));
+        }
+        assert_eq!(stages.len(), 2 * 7, "{release}: {stages:?}");
     }
-    assert_eq!(stages.len(), 2 * 7, "{stages:?}");
 }
 
 /// Only since 0.1.5 may a record be longer than ClickHouse's default `max_query_size`.

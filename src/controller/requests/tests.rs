@@ -135,6 +135,10 @@ fn a_row_of_a_release_finds_its_object() {
         include_str!("../../../tests/fixtures/0.1.7/requests.jsonl"),
         include_str!("../../../tests/fixtures/0.1.7/clusterpublications.jsonl"),
     );
+    rows_find_their_objects(
+        include_str!("../../../tests/fixtures/0.2.0/requests.jsonl"),
+        include_str!("../../../tests/fixtures/0.2.0/clusterpublications.jsonl"),
+    );
 }
 
 fn rows_find_their_objects(rows: &str, objects: &str) {

@@ -7,7 +7,7 @@ mod objects;
 mod upgrade;
 
 use fixtures::{
-    BACKFILLS, FEATURES, FIRST, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, fixture, stored,
-    stored_by, text,
+    BACKFILLS, FEATURES, FIRST, GUARDS, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, fixture,
+    stored, stored_by, text,
 };
 use publication_e2e::paths::root;

@@ -1,7 +1,8 @@
 //! Today's CRDs keep the objects of each release.
 
 use super::{
-    BACKFILLS, FEATURES, FIRST, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text,
+    BACKFILLS, FEATURES, FIRST, GUARDS, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by,
+    text,
 };
 use kube::api::{Patch, PatchParams};
 use publication_e2e::kubernetes::{ChartInstall, ControlPlane, Kind};
@@ -51,6 +52,8 @@ async fn the_crds_accept_every_object_and_prune_nothing() {
         (UNIONS, &of_rebuilds[2..]),
         (IMPORTS, &of_rebuilds[..3]),
         (IMPORTS, &[(Kind::Set, "publicationsets"), (Kind::Approval, "publicationapprovals")]),
+        (GUARDS, &of_rebuilds[..3]),
+        (GUARDS, &kinds[3..5]),
     ];
     for (release, kinds) in releases {
         for (kind, file) in kinds {
