@@ -250,7 +250,7 @@ pub(crate) fn intent(
         owner: Owner { kube_uid: kube_uid.to_owned(), namespace, name: object.name_any(), uid, created_ms },
         declared_internal_replication: cluster.spec.declare.internal_replication,
         accepted: accepted(&cluster.spec.accept),
-        terms: publication_protocol::admission::Terms::default(),
+        terms: publication_protocol::admission::Terms::unguarded(),
         deadlines: deadlines(cluster),
         deleted: object.is_called_off(),
         deadline_passed: deadline_passed(object, now_ms),

@@ -176,7 +176,7 @@ async fn cluster(
     seen.cluster = Some(format!("{namespace}/{} ({})", reference.name, found.spec.cluster_name));
     let terms = terms::terms(object, &found, &entries).unwrap_or_else(|finding| {
         seen.notes.push(Note::of(&finding, false));
-        Terms::default()
+        Terms::unguarded()
     });
     seen.notes.extend(not_going(object, &found).err().map(|finding| Note::of(&finding, false)));
     seen.notes.extend(suspended(&found).into_iter().chain(not_ready(&found)));

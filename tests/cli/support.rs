@@ -129,7 +129,7 @@ pub fn intent() -> Intent {
         owner,
         declared_internal_replication: false,
         accepted: publication_protocol::admission::preflight::Accepted::default(),
-        terms: Terms::default(),
+        terms: Terms::unguarded(),
         deadlines: Deadlines { statement_timeout_ms: 180_000 },
         deleted: false,
         deadline_passed: false,
@@ -260,6 +260,7 @@ pub fn seen(records: &Records, answer: ReplicasAnswer) -> Seen {
         read: Some(read),
         answer: Some(answer),
         review: Some(review),
+        terms: Terms::unguarded(),
         ..Seen::default()
     }
 }

@@ -280,7 +280,7 @@ pub fn intent(names: Names, root: RootId, statement_timeout_ms: u64) -> Intent {
         },
         declared_internal_replication: false,
         accepted: publication_protocol::admission::preflight::Accepted::default(),
-        terms: Terms::default(),
+        terms: Terms::unguarded(),
         deadlines: Deadlines { statement_timeout_ms },
         deleted: false,
         deadline_passed: false,

@@ -26,7 +26,7 @@ fn intent(current: &StoredRecord) -> Intent {
         owner: stored.owner,
         declared_internal_replication: false,
         accepted: Accepted::default(),
-        terms: Terms::default(),
+        terms: Terms::unguarded(),
         deadlines: Deadlines { statement_timeout_ms: 10_000 },
         deleted: false,
         deadline_passed: false,

@@ -11,7 +11,7 @@ use crate::authority::{DispatchPermit, Mutation};
 use crate::driver::examination::Read;
 use crate::driver::intent::Intent;
 use crate::driver::ports::SendOutcome;
-use crate::driver::{Driver, End, Memory, PortCall, Retries};
+use crate::driver::{Driver, End, Memory, Pass, PortCall, Retries, Stage};
 use crate::observation::database::DatabaseAsk;
 use crate::observation::replicas::ReplicasAsk;
 use crate::record::{Record, VersionedRow};
@@ -27,7 +27,13 @@ use std::rc::Rc;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum CallData {
     ReadRecord,
-    Replicas(ReplicasAsk),
+    Replicas {
+        ask: ReplicasAsk,
+        with_activity: bool,
+    },
+    Activity,
+    /// The creations of these tables, and the last writes to them.
+    LastWrites(Vec<String>),
     Preflight(PreflightAsk),
     Scan(Vec<CorrelationToken>),
     Backlog,
@@ -73,13 +79,20 @@ pub(crate) struct Stmt {
 #[derive(Debug)]
 pub(crate) struct Engine {
     pub(crate) intents: Vec<Intent>,
+    /// How many replicas there are before any joins or leaves.
+    pub(crate) first_replicas: usize,
     pub(crate) sharded: bool,
     follows: bool,
     pub(crate) replicated: bool,
     pub(crate) retains: Option<super::retention::Retains>,
+    pub(crate) retains_by_default: bool,
+    pub(crate) late_write: bool,
     pub(crate) excuses: Vec<crate::admission::absence::Excuse>,
     pub(crate) repair: super::repair::Known,
-    pub(crate) drivers: Interner<Driver>,
+    /// A pass and a stage. They take most of the memory, and many drivers differ in only one of them.
+    drivers: Interner<(u32, u32)>,
+    passes: Interner<Pass>,
+    stages: Interner<Stage>,
     pub(crate) retries: Interner<Retries>,
     pub(crate) calls: Interner<CallData>,
     pub(crate) rows: Interner<VersionedRow>,
@@ -98,13 +111,18 @@ impl Engine {
         let candidate = |op| real::candidate(if one_name { 0 } else { op });
         Self {
             intents: (0..operations).filter_map(|op| real::intent(op, &candidate(op))).collect(),
+            first_replicas: config.replicas,
             sharded,
             follows: config.follows,
             replicated,
             retains: None,
+            retains_by_default: config.retains_by_default,
+            late_write: config.late_write,
             excuses: Vec::new(),
             repair: super::repair::Known::new(config.repairs),
             drivers: Interner::new(),
+            passes: Interner::new(),
+            stages: Interner::new(),
             retries: Interner::new(),
             calls: Interner::new(),
             rows: Interner::new(),
@@ -131,13 +149,18 @@ impl Engine {
         let retries = retries.map(|id| (*self.retries.get(id)).clone()).unwrap_or_default();
         let driver =
             super::retention::equip(self, intent, |intent| Driver::new(intent, memory).with_retries(retries));
-        let driver = self.drivers.id(driver);
+        let driver = self.driver_id(driver);
         self.step(driver, InputKey::Begin, tick)
+    }
+
+    fn driver_id(&mut self, Driver { pass, stage }: Driver) -> u32 {
+        self.drivers.id((self.passes.id(pass), self.stages.id(stage)))
     }
 
     /// What a finished pass leaves to the next.
     pub(crate) fn retries_of(&mut self, driver: u32) -> Option<u32> {
-        let retries = self.drivers.get(driver).pass.retries.clone();
+        let (pass, _) = *self.drivers.get(driver);
+        let retries = self.passes.get(pass).retries.clone();
         (retries != Retries::default()).then(|| self.retries.id(retries))
     }
 
@@ -150,18 +173,26 @@ impl Engine {
         let (next, call) = self.run(driver, &key.1, tick)?;
         let origin = Origin { driver, input: Box::new(key.1.clone()), tick };
         let call = self.data(call, origin)?;
-        let result = (self.drivers.id(next), self.calls.id(call));
+        let result = (self.driver_id(next), self.calls.id(call));
         self.steps.insert(key, result);
         Ok(result)
     }
 
     fn run(&mut self, driver: u32, key: &InputKey, tick: Tick) -> Result<(Driver, PortCall), String> {
         let reply = super::input::real(self, key)?;
-        let mut next = (*self.drivers.get(driver)).clone();
+        let (pass, stage) = *self.drivers.get(driver);
+        let mut next =
+            Driver { pass: (*self.passes.get(pass)).clone(), stage: (*self.stages.get(stage)).clone() };
+        self.reached.insert(format!("stage {}", <&str>::from(&next.stage)));
         let call = next.step(reply, &tick.real());
+        let earlier_writes = std::mem::take(&mut next.pass.retries.earlier_writes);
         if let Some(class) = next.pass.forget_what_only_reports_show() {
             self.note_class(class);
             self.judge_decision(class, key, &call)?;
+        }
+        // G-7: the wait for writers is remembered between its reads. Each pass begins it again, as after a restart.
+        if matches!(call, PortCall::Examine(Read::Activity)) {
+            next.pass.retries.earlier_writes = earlier_writes;
         }
         Ok((next, call))
     }
@@ -235,7 +266,13 @@ impl Engine {
     fn data(&mut self, call: PortCall, origin: Origin) -> Result<CallData, String> {
         Ok(match call {
             PortCall::ReadRecord(_) => CallData::ReadRecord,
-            PortCall::Replicas { ask, .. } | PortCall::States(ask) => CallData::Replicas(ask),
+            PortCall::Replicas { ask, beside } => CallData::Replicas { ask, with_activity: beside.activity },
+            PortCall::States(ask) => CallData::Replicas { ask, with_activity: false },
+            PortCall::Examine(Read::Activity) => CallData::Activity,
+            PortCall::Examine(Read::Creations(names)) => {
+                CallData::LastWrites(vec![names.target, names.candidate])
+            }
+            PortCall::Examine(Read::LastWrites(_, tables)) => CallData::LastWrites(tables),
             PortCall::Examine(Read::Preflight(ask)) => CallData::Preflight(ask),
             PortCall::Database(ask) => CallData::Database(ask),
             PortCall::SendLocal(permits) => self.repair.call(&permits)?,

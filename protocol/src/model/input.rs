@@ -3,6 +3,7 @@
 use super::engine::{CallData, Engine};
 use super::real;
 use super::state::State;
+use super::writes::{self, Insert};
 use crate::admission::preflight::FailedRead;
 use crate::admission::preflight::rights::Right;
 use crate::authority::control_table::ControlTableSeen;
@@ -43,8 +44,10 @@ pub(crate) enum InputKey {
     /// By replica: does not answer, or its row; and how many replicas the control table is bound to.
     StoredRecord(Vec<Option<Option<u32>>>, u8),
     /// The pending call, and by replica: does not answer, or its tables.
-    Replicas(u32, Vec<Option<u32>>),
+    Replicas(u32, Vec<Option<u32>>, Insert),
     Preflight(u32, Vec<Option<u32>>),
+    /// The same for a read of the running writes, or of the last ones.
+    Writes(u32, Vec<Option<u32>>, Insert),
     /// Statement and hosts of each entry.
     Scan(Option<Vec<(u32, u8, Vec<Exec>)>>),
     /// Words of a report only: always unreadable.
@@ -84,10 +87,17 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<PortAnswer, St
         InputKey::SentLocal => PortAnswer::SentLocal(Vec::new()),
         InputKey::Begin => PortAnswer::Begin,
         InputKey::StoredRecord(rows, bound) => PortAnswer::Record(stored(engine, rows, *bound)?),
-        InputKey::Replicas(call, found) => match &*engine.calls.get(*call) {
-            CallData::Replicas(ask) => PortAnswer::Replicas {
+        InputKey::Writes(call, found, insert) => PortAnswer::Examined(match &*engine.calls.get(*call) {
+            CallData::Activity => Answer::Activity(writes::activity(found, *insert)),
+            CallData::LastWrites(names) => {
+                Answer::Creations(writes::last_writes(engine, names, found, *insert))
+            }
+            _ => return Err("writes without a question".into()),
+        }),
+        InputKey::Replicas(call, found, insert) => match &*engine.calls.get(*call) {
+            CallData::Replicas { ask, with_activity } => PortAnswer::Replicas {
                 replicas: replicas(engine, ask, found)?,
-                activity: None,
+                activity: with_activity.then(|| writes::activity(found, *insert)),
                 further: Vec::new(),
             },
             _ => return Err("replicas without a question".into()),

@@ -226,6 +226,7 @@ pub(crate) fn run(engine: &mut Engine, state: &mut State, replica: usize, stmt: 
         Ddl::DropIfExists { table } => {
             if let Some(at) = find(&tables, &table.table) {
                 retention::judge_effect(engine, state, &stmt, tables[at].1)?;
+                super::writes::judge_drop(state)?;
                 judge_drop(engine, state, &stmt, real::plain(tables[at].1))?;
                 tables.remove(at);
             }

@@ -21,3 +21,4 @@ mod sets;
 mod state;
 mod tests;
 mod worker;
+mod writes;

@@ -115,6 +115,7 @@ pub(crate) fn successors(engine: &mut Engine, config: &Config, state: &State) ->
     queue_steps(&mut steps);
     network_steps(&mut steps);
     author_steps(&mut steps);
+    super::writes::client_steps(&mut steps);
     if state.suspended {
         steps.fair(Label("the platform lets dispatches go on", 0, 0), |_, next| {
             next.suspended = false;

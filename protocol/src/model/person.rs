@@ -238,7 +238,7 @@ pub(super) fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<I
         target: names.target.clone(),
         declared_internal_replication: false,
     };
-    let found: Vec<Option<u32>> = state.replicas.iter().map(|m| m.up.then_some(m.tables)).collect();
+    let found = state.tables_shown();
     let replicas = super::input::replicas(engine, &ask(&name, &stored.record), &found).ok()?;
     let rows = scanned(engine, state, &evidence::tokens(&stored.record));
     let inventory = inventory(&name.cluster, false, &replicas);

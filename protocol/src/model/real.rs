@@ -82,7 +82,7 @@ impl Shape {
         if self.sharded && self.replicas > 1 { 5 } else { 10 }
     }
 
-    fn generation(self, n: u8, at: usize) -> Option<GenerationIdentity> {
+    pub(crate) fn generation(self, n: u8, at: usize) -> Option<GenerationIdentity> {
         let mut identity = generation(n)?;
         if self.sharded && at > 0 {
             if !self.copied {

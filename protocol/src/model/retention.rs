@@ -31,8 +31,10 @@ pub(crate) enum Retains {
 pub(super) fn equip(engine: &Engine, intent: Intent, new: impl FnOnce(Intent) -> Driver) -> Driver {
     let op = engine.intents.iter().position(|known| known.operation == intent.operation);
     let retention = match (engine.retains, op) {
-        (None, _) => Retention::default(),
+        (None, _) if engine.retains_by_default => intent.terms.retention.clone(),
+        (None, _) => Retention::asked(Some(0), None),
         (_, Some(UPKEEP)) => {
+            let intent = Intent { terms: Terms::unguarded(), ..intent };
             return new(intent).with_upkeep(Upkeep { grace_ms: 0, ..Upkeep::new(Vec::new()) });
         }
         (_, Some(ROLLBACK)) => Retention::asked(None, Some(engine.intents[0].operation)),

@@ -3,6 +3,7 @@
 use super::engine::Engine;
 use super::input::Exec;
 use super::real;
+use super::writes::Insert;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Replica {
@@ -104,6 +105,8 @@ pub(crate) struct State {
     pub(crate) verdict: Option<u32>,
     /// How many replicas the control table's binding row names (J-4).
     pub(crate) bound: u8,
+    /// See [`Config::late_write`].
+    pub(crate) insert: Insert,
     /// The platform lets nothing be dispatched for now.
     pub(crate) suspended: bool,
     /// Left of the shared budget.
@@ -173,6 +176,10 @@ pub(crate) struct Config {
     pub(crate) eager_upkeep: bool,
     /// The last replica is down when the rollback begins. See [`super::absence`].
     pub(crate) absence: bool,
+    /// A client may insert into the old table. See [`super::writes`].
+    pub(crate) late_write: bool,
+    /// The publications have no `retain`, so they keep the old table. Otherwise they have `retain.seconds: 0`, and drop it.
+    pub(crate) retains_by_default: bool,
     pub(crate) repairs: super::repair::Repairs,
 }
 
@@ -220,6 +227,7 @@ impl State {
             operations: vec![operation; usize::from(operations)],
             verdict: None,
             bound: config.replicas as u8,
+            insert: Insert::NotBegun,
             suspended: false,
             faults: config.faults,
             nonce: 0,
@@ -233,6 +241,11 @@ impl State {
         } else {
             state
         }
+    }
+
+    /// By replica: it is down, or its tables.
+    pub(crate) fn tables_shown(&self) -> Vec<Option<u32>> {
+        self.replicas.iter().map(|replica| replica.up.then_some(replica.tables)).collect()
     }
 
     pub(crate) fn row(&self) -> Option<u32> {

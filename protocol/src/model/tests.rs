@@ -3,11 +3,13 @@
 use super::configs::{self, soak};
 use super::explore::{Bounds, Explored, explore, memory_mib};
 use super::state::Config;
-use super::{absence, membership, repair_configs, retention};
+use super::{absence, membership, repair_configs, retention, writes};
+use crate::driver::Stage;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::phase::Phase;
 use std::collections::BTreeSet;
 use std::time::Instant;
+use strum::VariantNames;
 
 const BOUNDS: Bounds = Bounds { states_max: 3_000_000, rss_mib_max: u64::MAX, progress: false };
 /// Each takes memory of its own.
@@ -16,15 +18,32 @@ const AT_ONCE: usize = 2;
 const PEAK_MIB_MAX: u64 = 6_000;
 /// One configuration after the other; a machine with 8 GiB does it.
 const SOAK: Bounds = Bounds { states_max: 25_000_000, rss_mib_max: 6_000, progress: true };
+/// `docs/internals/verification.md` lists them. A driver in `Done` takes no step.
+const STAGES_NOT_RUN: [&str; 8] =
+    ["FirstLook", "LookingBack", "OtherSet", "AdmittingGuest", "Placing", "Replacing", "Stopped", "Done"];
 
 fn light() -> Vec<Config> {
-    [configs::light(), retention::light(), repair_configs::light(), membership::light(), absence::light()]
-        .concat()
+    [
+        configs::light(),
+        retention::light(),
+        repair_configs::light(),
+        membership::light(),
+        absence::light(),
+        writes::light(),
+    ]
+    .concat()
 }
 
 fn heavy() -> Vec<Config> {
-    [configs::heavy(), retention::heavy(), repair_configs::heavy(), membership::heavy(), absence::heavy()]
-        .concat()
+    [
+        configs::heavy(),
+        retention::heavy(),
+        repair_configs::heavy(),
+        membership::heavy(),
+        absence::heavy(),
+        writes::heavy(),
+    ]
+    .concat()
 }
 
 fn check(config: &Config) -> Explored {
@@ -35,6 +54,7 @@ fn check(config: &Config) -> Explored {
         .chain(&repair_configs::must_reach(config))
         .chain(&membership::must_reach(config))
         .chain(absence::must_reach(config))
+        .chain(writes::must_reach(config))
         .chain(config.loader_drops.then_some(&configs::ENDS_WITHOUT_CLEANUP))
     {
         assert!(found.reached.contains(*end), "{}: {end} was not reached", found.name);
@@ -91,6 +111,9 @@ fn everything_is_reached() {
     }
     for decision in ["Wait", "FailClosed", "Store", "Dispatch", "Done"] {
         assert!(reached.contains(format!("decision {decision}").as_str()), "{decision} was not reached");
+    }
+    for stage in Stage::VARIANTS.iter().filter(|stage| !STAGES_NOT_RUN.contains(stage)) {
+        assert!(reached.contains(format!("stage {stage}").as_str()), "{stage} was not reached");
     }
     for end in ["Succeeded", "Failed", "Gone", "Waiting", "Stalled"] {
         assert!(reached.contains(format!("end {end}").as_str()), "{end} was not reached");

@@ -5,7 +5,7 @@ use super::input::{InputKey, Tick};
 use super::next::{Label, Steps, wait_matters};
 use super::real;
 use super::state::{Busy, Config, Last, Stage, State};
-use super::{database, effects};
+use super::{database, effects, writes};
 use crate::authority::Mutation;
 use crate::driver::{End, Memory};
 use crate::types::identity::{Action, ServerUuid};
@@ -103,12 +103,11 @@ fn after_cleanup_pause(engine: &mut Engine, state: &State) -> Result<Option<(u64
     Ok(pauses.then(|| (engine.rows.get(row).version, 0)))
 }
 
-/// Hands an answer to the driver and takes its next call. Preflight facts never change here, and
-/// a backlog only words a report: these reads are no steps.
+/// Hands an answer to the driver and takes its next call.
 pub(super) fn answer(engine: &mut Engine, state: &mut State, at: usize, input: InputKey) -> Done {
     give(engine, state, at, input)?;
     while let Stage::Busy(Busy { call, .. }) = state.workers[at].stage
-        && (state.snapshot || matches!(&*engine.calls.get(call), CallData::Preflight(_) | CallData::Backlog))
+        && (state.snapshot || !is_a_step(engine, call))
         && let Some(input) = read(engine, state, call)
     {
         give(engine, state, at, input)?;
@@ -116,12 +115,22 @@ pub(super) fn answer(engine: &mut Engine, state: &mut State, at: usize, input: I
     Ok(())
 }
 
+/// Preflight facts never change here, a backlog only words a report, and most configurations have no writer.
+fn is_a_step(engine: &Engine, call: u32) -> bool {
+    match &*engine.calls.get(call) {
+        CallData::Preflight(_) | CallData::Backlog => false,
+        CallData::Activity | CallData::LastWrites(_) => engine.late_write,
+        _ => true,
+    }
+}
+
 /// What a pending read finds now.
 fn read(engine: &Engine, state: &State, call: u32) -> Option<InputKey> {
-    let tables = || state.replicas.iter().map(|m| m.up.then_some(m.tables)).collect();
+    let tables = || state.tables_shown();
     match &*engine.calls.get(call) {
         CallData::ReadRecord => Some(stored(state, rows(state))),
-        CallData::Replicas(_) => Some(InputKey::Replicas(call, tables())),
+        CallData::Replicas { .. } => Some(InputKey::Replicas(call, tables(), state.insert)),
+        CallData::Activity | CallData::LastWrites(_) => Some(InputKey::Writes(call, tables(), state.insert)),
         CallData::Preflight(_) => Some(InputKey::Preflight(call, tables())),
         CallData::Scan(tokens) => {
             let entries = state.queue.iter().enumerate().filter(|(_, entry)| {
@@ -159,6 +168,7 @@ fn give(engine: &mut Engine, state: &mut State, at: usize, input: InputKey) -> D
             return Err("C-6, C-7: a permit without an own CAS that took effect and was acknowledged".into());
         }
         CallData::Finish(ended) => {
+            writes::judge_end(engine, state, ended)?;
             let last = match ended.end {
                 End::Succeeded => Last::Succeeded,
                 End::Failed | End::Gone => Last::Over,
@@ -192,7 +202,8 @@ fn pending(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
     let (config, call) = (steps.config, busy.call);
     match &*steps.engine.calls.get(call) {
         CallData::ReadRecord => read_stored(steps, at, busy),
-        CallData::Replicas(_) => replicas(steps, at, busy),
+        CallData::Replicas { .. } => replicas(steps, at, busy),
+        CallData::Activity | CallData::LastWrites(_) => writes::read_steps(steps, at, call),
         CallData::Scan(_) => {
             steps.fair(Label("scans the queue: worker", at, 0), |e, s| read_on(e, s, at, call));
             steps.fault(config.loss, Label("cannot scan the queue: worker", at, 0), |e, s| {
@@ -370,7 +381,7 @@ fn replicas(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
         }
     };
     let give = move |e: &mut super::engine::Engine, s: &mut State, found: Vec<Option<u32>>| {
-        if found.len() < all { Ok(()) } else { answer(e, s, at, InputKey::Replicas(call, found)) }
+        if found.len() < all { Ok(()) } else { answer(e, s, at, InputKey::Replicas(call, found, s.insert)) }
     };
     steps.fair(Label("reads replicas: worker, up to", at, next), |e, s| {
         let found = take(s, None);

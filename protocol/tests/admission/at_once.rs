@@ -6,6 +6,7 @@ use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::Worker;
 use crate::support::world::World;
 use futures::executor::block_on;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::ports::{Beside, FirstReads};
 use publication_protocol::driver::publisher::{Ports, Request};
@@ -40,6 +41,10 @@ impl FakeCatalog for Unordered {
         *found.replicas.replicas[1].count.as_mut().unwrap() -= self.missed_rows;
         self.calls.lock().unwrap().push("at once");
         found
+    }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.servers.creations(database, names).await
     }
 }
 

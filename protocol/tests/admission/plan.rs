@@ -1,6 +1,7 @@
 //! B, C-8: what `plan` shows is what a pass does before its first write.
 #![allow(clippy::panic)]
 
+use super::stale_candidate::created;
 use crate::support::build::{
     ALIEN, CANDIDATE, NEW, OLD, TARGET, admissible, fact, generation, intent, intent_of, inventory, names,
     now, random, record_in, root, server,
@@ -51,6 +52,10 @@ fn first(
             PortCall::Replicas { .. } | PortCall::States(_) => tables_read(replicas.clone()),
             PortCall::Examine(Read::Preflight(_)) => {
                 PortAnswer::Examined(Answer::Preflight(preflight.clone()))
+            }
+            PortCall::Examine(Read::Creations(_)) => {
+                let tables = [OLD, NEW, ALIEN].map(|table| (table, 1, Some(1)));
+                PortAnswer::Examined(Answer::Creations(created(&tables)))
             }
             PortCall::OwnerGone(_) => PortAnswer::OwnerGone(gone),
             PortCall::Mutate(_, Mutation::Insert(row) | Mutation::Update { row, .. }) => {

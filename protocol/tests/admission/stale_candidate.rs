@@ -54,7 +54,7 @@ fn pass(world: &World, refuses: bool, creations: impl Fn() -> Creations + Sync) 
     let (worker, catalog) = (Worker::new(world), Dated(Worker::new(world), creations));
     let ports =
         Ports { control: &worker, catalog: &catalog, ddl: &worker, owners: &worker, environment: &worker };
-    let mut terms = Terms::default();
+    let mut terms = Terms::unguarded();
     terms.refuses_stale = refuses;
     let request = Request {
         object: &ObjectState::default(),

@@ -22,7 +22,7 @@ pub type Change = fn(&mut ReplicasAnswer);
 fn judged(change: Change) -> Result<Admitted, Vec<Finding>> {
     let mut answer = admissible(2);
     change(&mut answer);
-    admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer)
+    admit(&names(), RowExpectation::Exact(10), false, &Terms::unguarded(), &answer)
 }
 
 fn found(change: Change) -> Finding {

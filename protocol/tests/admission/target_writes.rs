@@ -39,7 +39,7 @@ fn write(table: u64, transaction: Option<i64>, block: i64, seconds: i64) -> Last
 }
 
 fn refusing() -> Terms {
-    let mut terms = Terms::default();
+    let mut terms = Terms::unguarded();
     terms.refuses_writes = true;
     terms
 }
@@ -99,7 +99,7 @@ fn a_write_after_the_candidate_was_created_fails_the_publication() {
         let refused = world();
         assert_eq!(publish(&refused, CANDIDATE, &refusing(), || writes.clone()), end, "{what}");
         assert_eq!(refused.counts().mutations == 0, end == End::Failed, "{what}");
-        for terms in [&discarding, &Terms::default()] {
+        for terms in [&discarding, &Terms::unguarded()] {
             assert_eq!(publish(&world(), CANDIDATE, terms, || writes.clone()), End::Succeeded, "{what}");
         }
     }

@@ -1,7 +1,7 @@
 //! N-2, N-3: writes in flight, and profiles that forbid DDL.
 #![allow(clippy::expect_used, clippy::panic)]
 
-use crate::support::build::{CANDIDATE, NEW, TARGET, intent, inventory, names, server};
+use crate::support::build::{CANDIDATE, NEW, TARGET, intent, inventory, names, server, unguarded_intent};
 use crate::support::facts::{SECOND, one, says, table};
 use crate::support::run::until_quiet;
 use crate::support::stepper::{Stepper, reads_tables};
@@ -9,6 +9,7 @@ use crate::support::world::World;
 use publication_protocol::admission::activity::{
     ActivityAnswer, Forwarder, QueuedInsert, ReplicaActivity, RunningQuery, judge,
 };
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Report};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::types::code::ErrorCode;
@@ -48,8 +49,8 @@ fn write(world: &World, table: &str) {
 }
 
 /// Stops before the replicas are read for the last check.
-fn before_the_last_check(world: &World) -> (Stepper, PortCall) {
-    let mut stepper = Stepper::new(world, &intent());
+fn before_the_last_check(world: &World, intent: &Intent) -> (Stepper, PortCall) {
+    let mut stepper = Stepper::new(world, intent);
     let call =
         stepper.until(PortAnswer::Begin, |call| reads_tables(call) && world.phase() == Some(Phase::Prepared));
     (stepper, call)
@@ -86,7 +87,7 @@ fn a_forwarder_whose_destination_is_hidden_blocks() {
 #[test]
 fn a_load_that_begins_after_admission_releases_the_slot() {
     let world = World::new(2, true);
-    let (mut stepper, call) = before_the_last_check(&world);
+    let (mut stepper, call) = before_the_last_check(&world, &intent());
     write(&world, CANDIDATE);
     let input = stepper.perform(call);
     let report = stepper.finish(input);
@@ -98,7 +99,7 @@ fn a_load_that_begins_after_admission_releases_the_slot() {
 #[test]
 fn writers_that_cannot_be_read_stop_the_dispatch_and_keep_the_slot() {
     let world = World::new(2, true);
-    let (mut stepper, call) = before_the_last_check(&world);
+    let (mut stepper, call) = before_the_last_check(&world, &intent());
     let mut input = stepper.perform(call);
     let failures = vec![("h2:9000".to_owned(), ReadFailure::Unavailable)];
     let PortAnswer::Replicas { activity, .. } = &mut input else { panic!("{input:?}") };
@@ -116,7 +117,7 @@ fn a_writer_to_the_target_is_one_warning_whichever_check_sees_it() {
         if at_admission {
             write(&world, TARGET);
         }
-        let (mut stepper, call) = before_the_last_check(&world);
+        let (mut stepper, call) = before_the_last_check(&world, &unguarded_intent());
         world.lock().replicas[1].calm();
         if at_the_last_check {
             write(&world, TARGET);

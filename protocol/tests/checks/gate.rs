@@ -67,7 +67,7 @@ fn a_publication_without_checks_reads_no_content() {
         terms.approval = approval;
         let done = finish(c.begin(&terms));
         assert_eq!((done.report.end, c.reads(), done.audit), (End::Succeeded, 0, None));
-        assert!(done.extension.is_empty());
+        assert!(done.extension.checked.is_none());
     }
 }
 

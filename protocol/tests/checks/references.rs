@@ -82,7 +82,7 @@ fn a_table_without_references_costs_no_read() {
     let cost = |declared| {
         let t = Tables::new(&[1]);
         let done = published(&t, t.object(PARENT, &[2], declared));
-        assert!(done.extension.is_empty() && t.record(CHILD).is_none());
+        assert!(done.extension.references == Default::default() && t.record(CHILD).is_none());
         (t.reads(), t.world.counts())
     };
     let plain = crate::support::world::World::new(2, true);
@@ -134,8 +134,8 @@ fn a_declaration_binds_both_sides_until_the_child_removes_it() {
     published(&t, t.object(CHILD, &[9], Some(Vec::new())));
     published(&t, t.object(PARENT, &[1], None));
     let reads = t.reads();
-    assert!(published(&t, t.object(PARENT, &[2], None)).extension.is_empty());
-    assert!(published(&t, t.object(CHILD, &[9], None)).extension.is_empty());
+    assert_eq!(published(&t, t.object(PARENT, &[2], None)).extension.references, Default::default());
+    assert_eq!(published(&t, t.object(CHILD, &[9], None)).extension.references, Default::default());
     assert_eq!(t.reads(), reads);
 }
 

@@ -35,7 +35,8 @@ struct Object {
 
 fn object(candidate: &str, partitions: &[&str]) -> Object {
     let names = Names::of_either("c", "db", TARGET, candidate).expect("valid names");
-    let mut terms = Terms::default();
+    // These servers cannot delay inserts (T-6). Those of `writers` can.
+    let mut terms = Terms::unguarded();
     terms.partitions.list = partitions.iter().map(|id| (*id).to_owned()).collect();
     Object { intent: build::intent_of(candidate, names), terms }
 }

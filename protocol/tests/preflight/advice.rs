@@ -12,6 +12,7 @@ use publication_protocol::admission::preflight::{
 };
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::replicas::ReplicasAnswer;
+use publication_protocol::record::Retention;
 use publication_protocol::types::canonical::Canonical;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::identity::RowExpectation;
@@ -127,7 +128,7 @@ fn of_partitions() -> Terms {
 fn the_drop_limit_applies_only_to_a_target_that_is_dropped() {
     let large = |facts: &mut ReplicaFacts| facts.tables[0].bytes = 50_001;
     let mut retaining = Terms::default();
-    retaining.retention.seconds = Some(60);
+    retaining.retention = Retention::asked(Some(60), None);
     says(&one(judged_under(&Terms::default(), large)), &["max_table_size_to_drop"]);
     assert_eq!(judged_under(&retaining, large), []);
     assert_eq!(judged_under(&of_partitions(), large), []);

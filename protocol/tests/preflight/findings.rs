@@ -14,7 +14,6 @@ use publication_protocol::admission::preflight::{
 };
 use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::{End, PortAnswer, PortCall};
-use publication_protocol::record::Retention;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 use std::collections::BTreeSet;
@@ -266,9 +265,8 @@ fn configured_dictionaries_policies_and_column_grants_are_listed() {
 
 /// Of a publication with no option set.
 fn by_default(target: bool, kinds: &[DependentKind], change: Change<'_>) -> Vec<Finding> {
-    let (mut answer, mut terms) = (unobstructed(2, target), Terms::default());
+    let (mut answer, terms) = (unobstructed(2, target), Terms::default());
     change(&mut answer);
-    terms.retention = Retention::asked(None, None);
     judged_under(
         target,
         &Accepted { dependents: kinds.iter().copied().collect(), ..Accepted::default() },

@@ -11,6 +11,7 @@ use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::{Worker, give_way};
 use crate::support::world::{Fault, Inner};
 use publication_protocol::admission::activity::{ActivityAnswer, ReplicaActivity, RunningQuery};
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::distribution::{Layout, LayoutAnswer, LayoutAsk};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::Now;
@@ -282,6 +283,10 @@ impl FakeCatalog for Ports {
             outcomes.push(self.on(&ask.server, sync).await.unwrap_or(LocalOutcome::NotSent));
         }
         outcomes
+    }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.worker.creations(database, names).await
     }
 }
 

@@ -183,7 +183,7 @@ fn what_is_written_is_read_and_nothing_more() {
     let name = |text: &str| Document::parse(text).unwrap_err().name;
     assert_eq!(name("{"), "NotADocument");
     assert_eq!(name("{}"), "NotADocument");
-    assert_eq!(name(&text.replacen("\"schema\": 1", "\"schema\": 3", 1)), "UnknownSchema");
+    assert_eq!(name(&text.replacen("\"schema\": 2", "\"schema\": 3", 1)), "UnknownSchema");
     assert_eq!(name(&text.replacen("\"rowCount\": 10", "\"rowCount\": -1", 1)), "NotADocument");
     assert_eq!(name(&text.replacen("\"rowCount\": 10", "\"rowCount\": 10, \"more\": 1", 1)), "NotADocument");
     // Deep inside, where a reader of another version would drop it.

@@ -297,8 +297,8 @@ fn an_object_that_is_kept_out_remembers_what_its_names_are() {
 #[test]
 fn an_object_whose_record_could_not_be_read_or_written_remembers_them_as_well() {
     let lost = World::new(2, true);
-    // Calls of a pass: record, replicas, preflight, CAS.
-    lost.lock().faults.insert(3, Fault::LostBefore);
+    // Calls of a pass: record, replicas, creations, preflight, CAS.
+    lost.lock().faults.insert(4, Fault::LostBefore);
     let away = World::new(2, true);
     away.lock().replicas.iter_mut().for_each(|replica| replica.keeper = false);
     let malformed = holding(&record_in(Phase::Completed, 2));

@@ -196,7 +196,7 @@ fn an_operation_begins_only_behind_the_fence() {
 fn an_operation_that_began_in_format_1_ends_in_format_2() {
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
-    let _ = one(&world, &intent(), Memory::default());
+    let _ = one(&world, &build::unguarded_intent(), Memory::default());
     assert_eq!(world.phase(), Some(Phase::InProgress));
     for stored in &mut world.lock().stored {
         stored.row = in_format(1, Record::decode(&stored.row).expect("a record")).encode();

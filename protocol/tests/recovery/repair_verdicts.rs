@@ -10,7 +10,7 @@ use futures::executor::block_on;
 use publication_protocol::driver::repair::differences;
 use publication_protocol::driver::verdict::{Outcome, Waits, pass};
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::record::Direction;
+use publication_protocol::record::{Direction, Extension, Record};
 use publication_protocol::sql::local::Local;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::{Action, Names};
@@ -200,7 +200,7 @@ fn a_wait_that_the_process_has_served_is_not_served_again() {
 fn a_record_of_format_1_moves_to_format_2_when_it_is_repaired() {
     let world = World::new(2, true);
     let mut repairer = Repairer::half_swapped(&world);
-    let row = build::in_format(1, repairer.record()).encode();
+    let row = build::in_format(1, Record { extension: Extension::default(), ..repairer.record() }).encode();
     world.lock().stored.last_mut().unwrap().row = row;
     assert_eq!(repairer.record().payload.schema, 1);
     repairer.order(Direction::Finish);

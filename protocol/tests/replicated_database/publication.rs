@@ -9,6 +9,7 @@ use crate::support::ports::Worker;
 use crate::support::verdicts::slot_name;
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
@@ -98,6 +99,10 @@ impl FakeCatalog for Servers {
             (self.later)(&mut answer);
         }
         answer
+    }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.worker.creations(database, names).await
     }
 }
 

@@ -13,6 +13,7 @@ use crate::support::world::{Fault, Inner, Watch, World};
 use futures::FutureExt;
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::preflight::drop_limit::{RetainedSize, RetainedSizes};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::Mutation;
@@ -227,6 +228,10 @@ impl FakeCatalog for Limited {
         (size.table, size.whole) = (self.1.clone(), (2, 1));
         sizes.tables.push(size);
         sizes
+    }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.0.creations(database, names).await
     }
 }
 

@@ -3,6 +3,7 @@
 use super::*;
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use publication_protocol::admission::Terms;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::leftover::{Leftover, Mention};
 use publication_protocol::admission::preflight::{Definition, ReplicaFacts};
 use publication_protocol::driver::intent::Intent;
@@ -250,6 +251,10 @@ impl FakeCatalog for Obstructed {
         let mut answer = self.0.preflight(ask).await;
         self.1(&mut answer.replicas[1]);
         answer
+    }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.0.creations(database, names).await
     }
 }
 

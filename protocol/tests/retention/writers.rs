@@ -233,7 +233,7 @@ impl Processes for Servers {
 
 fn guarded(candidate: &str, seconds: Option<u64>) -> Intent {
     let mut terms = Terms::default();
-    (terms.refuses_writes, terms.retention) = (true, Retention::asked(seconds, None));
+    terms.retention = Retention::asked(seconds, None);
     Intent { terms, ..intent(candidate) }
 }
 

@@ -157,7 +157,7 @@ pub struct Set {
 impl Set {
     pub fn new(uid: &str, targets: &[&str], suffix: u64) -> Self {
         let tables: Vec<_> =
-            targets.iter().map(|target| (intent(uid, target, suffix), Terms::default())).collect();
+            targets.iter().map(|target| (intent(uid, target, suffix), build::terms())).collect();
         let receipts = vec![None; tables.len()];
         Self { tables, tracker: SetTracker::default(), alone: Tracker::default(), receipts, stopping: false }
     }

@@ -214,7 +214,7 @@ fn rows_are_the_sum_over_groups() {
 fn an_empty_shard_waits_unless_it_is_meant() {
     let mut answer = sharded(TWO_BY_TWO);
     answer.replicas[2..].iter_mut().for_each(|replica| replica.count = Some(0));
-    let mut terms = Terms::default();
+    let mut terms = Terms::unguarded();
     let bound = admit(&names(), SOME, false, &terms, &answer).unwrap();
     let finding = one(preflight(&bound, |_| {}));
     assert_eq!((finding.severity, finding.rule), (Severity::Wait, "P-2"));

@@ -1,12 +1,13 @@
 //! P-4, P-5: Distributed tables over the target.
 #![allow(clippy::expect_used, clippy::panic)]
 
-use crate::support::build::{CANDIDATE, TARGET, intent, inventory, names, server};
+use crate::support::build::{self, CANDIDATE, TARGET, intent, inventory, names, server};
 use crate::support::facts::{SECOND, judged, one, says, table};
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::Worker;
 use crate::support::world::World;
 use publication_protocol::admission::Terms;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::distribution::{
     Distribution, Layout, LayoutAnswer, LayoutAsk, Scan, ScanAnswer, Scanned, ask,
 };
@@ -24,7 +25,7 @@ use publication_protocol::types::phase::Phase;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
 fn terms() -> Terms {
-    let mut terms = Terms::default();
+    let mut terms = build::terms();
     terms.distribute_by = Some("all".into());
     terms
 }
@@ -159,6 +160,10 @@ impl FakeCatalog for Shards {
         self.scans.fetch_add(1, SeqCst);
         let misplaced = (self.layout_reads.load(SeqCst) >= self.written_at).into();
         scans.iter().map(|scan| (scan.server.clone(), Ok(scanned("Int32", misplaced)))).collect()
+    }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.worker.creations(database, names).await
     }
 }
 

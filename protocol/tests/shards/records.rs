@@ -80,7 +80,7 @@ fn every_shape_is_published_with_each_members_own_tables() {
                 .all(|m| m.tables.values().eq([&NEW]) && m.tables.contains_key(TARGET))
         );
         let afresh = see(&world);
-        assert_eq!(afresh.stored.record.extension.is_empty(), shape == [1]);
+        assert_eq!(afresh.stored.record.extension.by_replica.is_empty(), shape == [1]);
         assert_eq!(afresh.stored.record.groups().len(), shape.len());
     }
 }

@@ -8,7 +8,7 @@ use publication_protocol::observation::generation::{GenerationIdentity, TableFac
 use publication_protocol::observation::inventory::{ClusterRow, Inventory, Replica};
 use publication_protocol::observation::queue::{Binding, ExceptionText, QueueRow, Receipt};
 use publication_protocol::observation::replicas::{Health, ReplicaAnswer, ReplicasAnswer};
-use publication_protocol::record::{Dispatch, Extension, Owner, Payload, Record, SCHEMA_VERSION};
+use publication_protocol::record::{Dispatch, Extension, Owner, Payload, Record, Retention, SCHEMA_VERSION};
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::types::canonical::{Canonical, Digest};
 use publication_protocol::types::identity::{
@@ -103,6 +103,18 @@ pub fn owner() -> Owner {
 
 pub const DEADLINES: Deadlines = Deadlines { statement_timeout_ms: 180_000 };
 
+/// The product's defaults, but with `retain.seconds: 0`, so that a publication goes on to its DROP.
+pub fn terms() -> Terms {
+    let mut terms = Terms::default();
+    terms.retention = Retention::asked(Some(0), None);
+    terms
+}
+
+/// [`intent`] without the guards of. Its record has no positions, like one of format 1.
+pub fn unguarded_intent() -> Intent {
+    Intent { terms: Terms::unguarded(), ..intent() }
+}
+
 /// The intent of the object with this UID.
 pub fn intent_of(uid: &str, names: Names) -> Intent {
     let rows = RowExpectation::Exact(10);
@@ -117,7 +129,7 @@ pub fn intent_of(uid: &str, names: Names) -> Intent {
         owner: Owner { uid: uid.into(), ..owner() },
         declared_internal_replication: false,
         accepted: publication_protocol::admission::preflight::Accepted::default(),
-        terms: Terms::default(),
+        terms: terms(),
         deadlines: DEADLINES,
         deleted: false,
         deadline_passed: false,

@@ -4,8 +4,8 @@ use super::build::{self, CANDIDATE, TARGET};
 use super::fake_catalog::{FakeCatalog, catalog_port};
 use super::ports::Worker;
 use super::world::World;
-use publication_protocol::admission::Terms;
 use publication_protocol::admission::activity::ActivityAnswer;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{
     Audit, CheckTerms, Column, ContentAnswer, ContentAsk, Measured, ReplicaContent, TableContent,
 };
@@ -91,7 +91,7 @@ impl Contents {
         let intent = build::intent();
         let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::yielding(&self.world) };
         let intent = Intent { witnessed: self.world.lock().witnesses.get(&worker.uid).copied(), ..intent };
-        let mut terms = Terms::default();
+        let mut terms = build::terms();
         terms.checks = checks.clone();
         let catalog = Reader(worker.clone(), self.clone());
         Box::pin(async move {
@@ -135,6 +135,10 @@ impl<C: Content> FakeCatalog for Reader<C> {
 
     async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
         self.1.read(ask)
+    }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.0.creations(database, names).await
     }
 }
 

@@ -107,7 +107,7 @@ pub fn judged(
 pub fn judged_with(target: bool, accepted: &Accepted, change: impl Fn(&mut PreflightAnswer)) -> Vec<Finding> {
     let mut answer = unobstructed(2, target);
     change(&mut answer);
-    let mut terms = Terms::default();
+    let mut terms = super::build::terms();
     terms.accepts_stale_views = true;
     judged_under(target, accepted, &terms, &answer)
 }

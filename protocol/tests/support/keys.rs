@@ -118,7 +118,7 @@ impl Tables {
     pub fn object(&self, target: &str, keys: &[u64], declared: Option<Vec<Reference>>) -> Object {
         let candidate = format!("{target}__pub_{}", self.all().len());
         self.create(&candidate, keys);
-        let mut terms = Terms::default();
+        let mut terms = build::terms();
         terms.references.declared = declared;
         let names = Names::new("c", "db", target, &candidate).expect("good names");
         Object { intent: build::intent_of(&candidate, names), terms, tracker: Tracker::default() }

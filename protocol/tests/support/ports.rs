@@ -5,8 +5,10 @@ use super::fake_catalog::{FakeCatalog, catalog_port};
 use super::world::{Fault, Inner, World};
 use super::{build, facts, shards};
 use publication_protocol::admission::activity::{ActivityAnswer, ReplicaActivity, RunningQuery};
+use publication_protocol::admission::age::{Creation, Creations};
 use publication_protocol::admission::preflight::rights::Right;
 use publication_protocol::admission::preflight::{FailedRead, PreflightAnswer, PreflightAsk};
+use publication_protocol::admission::writes::{LastWrite, Numbering};
 use publication_protocol::authority::control_table::BINDING_KEY;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
 use publication_protocol::authority::read::AuthorityRead;
@@ -230,9 +232,47 @@ impl FakeCatalog for Worker {
         let effect = |inner: &mut Inner| read_preflight(inner, ask);
         self.call("preflight", effect, || unread_preflight(vec![(label(1), ReadFailure::Unavailable)])).await
     }
+
+    async fn creations(&self, _: &str, names: &[&str]) -> Creations {
+        let lost =
+            || Creations { failures: vec![(label(1), ReadFailure::Unavailable)], ..Creations::default() };
+        self.call("creations", |inner| read_creations(inner, names), lost).await
+    }
 }
 
 catalog_port!(Worker);
+
+/// Nobody wrote: one Keeper transaction has created and loaded every table, so any of them may replace any other (X-5, X-6, G-7).
+fn read_creations(inner: &Inner, names: &[&str]) -> Creations {
+    let mut answer = Creations::default();
+    for (at, replica) in inner.replicas.iter().enumerate() {
+        if !replica.up || inner.silent == Some(at) {
+            answer.failures.push((label(replica.number), ReadFailure::Unavailable));
+            continue;
+        }
+        for generation in names.iter().filter_map(|name| replica.tables.get(*name)) {
+            let mut table = build::generation(*generation);
+            if inner.shards.is_some() {
+                table.uuid = shards::own_uuid(&table.uuid, replica.number);
+            }
+            answer.tables.push(Creation {
+                seconds: 1,
+                transaction: Some(1),
+                uuid: table.uuid.to_string(),
+                nodes_late_seconds: Some(0),
+            });
+            answer.writes.push(LastWrite {
+                uuid: table.uuid.to_string(),
+                group: table.zookeeper_path,
+                transaction: Some(1),
+                has_rows: true,
+                numbering: Numbering::Transactions { since: 1 },
+                ..LastWrite::default()
+            });
+        }
+    }
+    answer
+}
 
 fn read_replicas(inner: &mut Inner, ask: &ReplicasAsk, read: Range<usize>) -> ReplicasAnswer {
     inner.counts.member_reads += 1;

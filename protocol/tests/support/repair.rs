@@ -10,6 +10,7 @@ use super::world::World;
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::activity::ActivityAnswer;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{
     ApprovalNeed, Check, ContentAnswer, ContentAsk, Measured, ReplicaContent, Test,
 };
@@ -125,6 +126,10 @@ impl FakeCatalog for Servers {
         }
         answer
     }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.worker.creations(database, names).await
+    }
 }
 
 catalog_port!(Servers);
@@ -195,7 +200,7 @@ pub struct Repairer {
 
 impl Repairer {
     pub fn new(world: &World, automatic: bool) -> Self {
-        let (intent, mut terms) = (build::intent(), Terms::default());
+        let (intent, mut terms) = (build::intent(), build::terms());
         terms.automatic_repair = automatic;
         let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::new(world) };
         let servers = Servers { world: world.clone(), worker, extras: Mutex::default() };

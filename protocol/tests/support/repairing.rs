@@ -6,6 +6,7 @@ use crate::support::contents::table;
 use crate::support::ddl_queue::execute_on;
 use crate::support::ports::Worker;
 use publication_protocol::admission::activity::ActivityAnswer;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk, ReplicaContent};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
@@ -48,6 +49,10 @@ impl FakeCatalog for Reader {
             answer.replicas.push((build::server(replica.number), content));
         }
         answer
+    }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.0.creations(database, names).await
     }
 }
 

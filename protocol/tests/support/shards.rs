@@ -23,6 +23,11 @@ fn number(of: &ServerUuid) -> u32 {
     (1..).find(|n| server(*n) == *of).expect("a member")
 }
 
+/// The UUID that a generation has on this replica.
+pub fn own_uuid(generation: &TableUuid, replica: u32) -> TableUuid {
+    TableUuid::parse(&generation.as_str().replacen("-0000-", &format!("-{replica:04}-"), 1)).expect("a UUID")
+}
+
 /// Turns the answers of one shard into those of this shape. The shards have ten rows in all.
 pub fn spread(shape: &[u32], answer: &mut ReplicasAnswer) {
     let places = places(shape);
@@ -34,8 +39,7 @@ pub fn spread(shape: &[u32], answer: &mut ReplicasAnswer) {
         }
         for fact in server.tables.values_mut() {
             let TableFact::Generation { identity, replica_name, .. } = fact else { continue };
-            let uuid = identity.uuid.as_str().replacen("-0000-", &format!("-{at:04}-"), 1);
-            identity.uuid = TableUuid::parse(&uuid).expect("a UUID");
+            identity.uuid = own_uuid(&identity.uuid, at);
             identity.zookeeper_path.push_str(&format!("/{shard}"));
             *replica_name = format!("r{replica}");
         }

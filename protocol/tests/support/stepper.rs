@@ -4,7 +4,6 @@ use super::ports::Worker;
 use super::world::World;
 use futures::executor::block_on;
 use publication_protocol::authority::Mutation;
-use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment, FirstReads, Owners};
 use publication_protocol::driver::{Driver, Memory, PortAnswer, PortCall, Report, Tick};
@@ -46,9 +45,7 @@ impl Stepper {
                 PortAnswer::Replicas { replicas, activity, further: Vec::new() }
             }
             PortCall::States(ask) => tables_read(block_on(worker.states(&ask))),
-            PortCall::Examine(Read::Preflight(ask)) => {
-                PortAnswer::Examined(Answer::Preflight(block_on(worker.preflight(&ask))))
-            }
+            PortCall::Examine(read) => PortAnswer::Examined(block_on(read.perform(worker, worker))),
             PortCall::Scan { cluster, tokens, .. } => {
                 PortAnswer::Scan(block_on(worker.scan(&cluster, &tokens)))
             }

@@ -151,7 +151,7 @@ fn a_partition_above_the_drop_limit_is_refused_unless_it_is_retained() {
     {
         let mut scene = Scene::new(1, 1);
         scene.first().drop_bytes_max = limit;
-        scene.terms.retention.seconds = retain;
+        scene.terms.retention = crate::record::Retention::asked(retain, None);
         scene.finds(expected);
     }
 }

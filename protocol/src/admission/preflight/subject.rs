@@ -82,7 +82,7 @@ impl Subject {
             answer.replicas.iter().find(|its| its.server_uuid == replica.server_uuid)?.tables.get(name)
         };
         // Whether the platform accepts an unreplicated target is for admission to say.
-        let lenient = Terms { unreplicated_targets: true, ..Terms::default() };
+        let lenient = Terms { unreplicated_targets: true, ..Terms::unguarded() };
         let one = |side: Side, name: &str| -> Option<Vec<GenerationIdentity>> {
             let identities =
                 inventory.replicas.iter().map(|m| fact(m, name)?.identity()).collect::<Option<_>>()?;

@@ -95,10 +95,7 @@ fn a_rollback_over_a_rebuild_protects_the_writes_since_that_rebuild() {
     let since = Some(ProtectedSince::Rebuild(digest(2)));
     for (restores, expected) in [(1, since), (2, since), (3, Some(ProtectedSince::Publication))] {
         let retention = Retention::asked(None, Some(digest(restores)));
-        assert_eq!(
-            ProtectedSince::by(&Terms { refuses_writes: true, retention, ..Terms::default() }, &all),
-            expected
-        );
+        assert_eq!(ProtectedSince::by(&Terms { retention, ..Terms::default() }, &all), expected);
     }
 }
 

@@ -48,8 +48,9 @@ use crate::driver::{Memory, Requeue, record_read};
 use admit::prepare;
 use dispatch::record_write::After;
 use observe::Observing;
-use pass::Pass;
-use stage::{Ending, Stage, Then};
+pub(crate) use pass::Pass;
+pub(crate) use stage::Stage;
+use stage::{Ending, Then};
 
 /// Dispatches that one pass may make: publish, retire, drop, and one more.
 const DISPATCHES_PER_PASS_MAX: u32 = 4;
@@ -68,7 +69,7 @@ const POLLS_OFTEN_MAX: u32 = 16;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Driver {
     pub(crate) pass: Pass,
-    stage: Stage,
+    pub(crate) stage: Stage,
 }
 
 impl Driver {

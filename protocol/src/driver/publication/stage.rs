@@ -30,6 +30,7 @@ use crate::types::finding::Finding;
 
 /// The stage whose call the shell is performing.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[cfg_attr(test, derive(strum::IntoStaticStr, strum::VariantNames))]
 pub(crate) enum Stage {
     Start,
     /// The first read of the record, also after a move or a transition.

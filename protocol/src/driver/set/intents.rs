@@ -3,7 +3,6 @@
 use crate::admission::Terms;
 use crate::admission::checks::CheckTerms;
 use crate::admission::partitions::PartitionTerms;
-use crate::admission::references::ReferenceTerms;
 use crate::driver::intent::Intent;
 use crate::record::{Extension, Owner, Record};
 use crate::sql::parse::TableName;
@@ -15,7 +14,7 @@ pub(super) fn about(like: &Intent, table: &TableName) -> Intent {
     let TableName { database, table: target } = table.clone();
     Intent {
         names: Names { database, target, ..like.names.clone() },
-        terms: Terms::default(),
+        terms: Terms::unguarded(),
         behind: None,
         witnessed: None,
         replaces: None,
@@ -52,17 +51,8 @@ fn recorded_terms(extension: &Extension) -> Terms {
         unreplicated_targets: true,
         retention: extension.retention.clone(),
         checks: CheckTerms { bound: extension.checked.is_some(), ..CheckTerms::default() },
-        distribute_by: None,
-        copied_from: None,
         accepts_stale_views: true,
-        refuses_stale: false,
-        refuses_writes: false,
-        discards_writes: false,
-        invocation: None,
-        references: ReferenceTerms::default(),
-        guests: Vec::new(),
-        excuses: Vec::new(),
-        rebuild: None,
+        ..Terms::unguarded()
     }
 }
 

@@ -68,7 +68,7 @@ impl RecordName {
             owner,
             declared_internal_replication,
             accepted: Accepted::default(),
-            terms: Terms::default(),
+            terms: Terms::unguarded(),
             deadlines,
             deleted: false,
             deadline_passed: false,

@@ -57,7 +57,7 @@ pub async fn differences<K: Catalog>(name: &RecordName, afresh: &Inspection, cat
         record.narrow(&mut answer);
         place.collect(names, &answer, &mut all);
     }
-    let terms = Terms::default();
+    let terms = Terms::unguarded();
     let mut found = new_table::judge(record, name.declared_internal_replication, &terms, &all);
     if found == Revalidation::Holds && record.extension.checked.is_some() {
         let mut contents = ContentAnswer::default();

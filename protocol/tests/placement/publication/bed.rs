@@ -11,6 +11,7 @@ use crate::support::world::{Execution, World};
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::activity::ActivityAnswer;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, Request};
@@ -70,6 +71,10 @@ impl FakeCatalog for Counted {
 
     async fn activity(&self) -> ActivityAnswer {
         self.0.activity().await
+    }
+
+    async fn creations(&self, database: &str, names: &[&str]) -> Creations {
+        self.0.creations(database, names).await
     }
 }
 

@@ -9,7 +9,6 @@ use crate::support::run::until_end;
 use crate::support::world::{Execution, Fault, ReplicaSim};
 use bed::*;
 use futures::executor::block_on;
-use publication_protocol::admission::Terms;
 use publication_protocol::authority::control_table::ControlTableBinding;
 use publication_protocol::driver::drift::{Difference, Published};
 use publication_protocol::driver::ports::{Catalog, ControlTable};
@@ -160,7 +159,7 @@ fn a_partial_swap_is_repaired_on_the_holders() {
     let world = placed(&[1, 3], &Retention::default());
     world.lock().replicas[2].refuses.insert("publish", 241);
     assert_eq!(publish(&world).findings[0].code, ErrorCode::PartialTerminal);
-    let (mut terms, mut tracker) = (Terms::default(), Tracker::default());
+    let (mut terms, mut tracker) = (build::terms(), Tracker::default());
     terms.automatic_repair = true;
     let report = until_end(&world, || pass_under(&world, &intent(SECOND), terms.clone(), &mut tracker));
     assert_eq!((report.end, tables(&world)), (End::Succeeded, vec![vec![NEWER], vec![], vec![NEWER]]));
