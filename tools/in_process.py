@@ -1,175 +1,265 @@
-"""in_process.py DIRECTORY PORT SERVER_UUID [PEER_PORT...]: passes each HTTP request's statement and settings to chDB's in-process engine.
+"""in_process.py server --config-file=FILE: runs chDB's in-process 26.x engine in the place of a server of the test cluster.
 
-The 26.x wheels contain no server. This lets the tests run the operator and its commands on that engine, as on one server.
-DIRECTORY holds config.xml and the data. Three things are stood in for:
+The 26.x wheels contain no server, but the engine of 26.12 serves HTTP and the native protocol. The native port is the engine's own.
+The HTTP port passes each request on to the engine's, and stands in for what only a server has:
 
-- The engine's server UUID is nil, which the operator refuses.
-- It has no DDL worker. A statement with ON CLUSTER is parsed whole, runs without the clause here and on each peer, and is noted
-  in a copy of the queue.
-- Every session belongs to the user `default`, and users.xml is read only at the start. So each other user is a role, which its
-  requests switch to. GRANT and REVOKE go into users.xml, and the engine is restarted. It then enforces them. Passwords are ignored.
+- The engine's server UUID is nil, which the operator refuses. In a statement, `serverUUID()` becomes the UUID in `data/uuid`.
+- It has no DDL worker. A statement with ON CLUSTER runs without the clause on each member, and is noted in a copy of the queue.
+- It has no `system.zookeeper`. It gets an empty one, because a server shows no nodes of plain tables there.
+- It reads users only from files, and only when it starts. Statements about users and grants change `users.d`, and restart it.
+  So does SYSTEM RELOAD CONFIG.
 
-While the file DIRECTORY/version exists, its text is the version that the engine reports.
+Each statement that the engine refuses is logged in a line that begins with REFUSED.
 """
 
-import base64
 import itertools
+import os
 import re
+import socket
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass
+from hashlib import sha256
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any
-from urllib.parse import parse_qsl, urlencode, urlsplit
-from xml.sax.saxutils import escape
+from urllib.parse import parse_qsl, urlsplit
+from xml.etree import ElementTree
 
 import chdb
+import in_process_lts
 
-DIRECTORY, PORT, SERVER_UUID, *PEER_PORTS = sys.argv[1:]
-SOURCE = f"{DIRECTORY}/data?config-file={DIRECTORY}/config.xml"
-NOT_SETTINGS = {"database", "default_format", "query_id", "run_query_in_background", "wait_end_of_query"}
-VERSION = Path(DIRECTORY, "version")
-ADMIN = "default"
+HOME = Path(sys.argv[-1].removeprefix("--config-file=")).parent
 QUEUE = "default.distributed_ddl_queue"
-ON_CLUSTER = re.compile(r"^((?:CREATE|DROP|RENAME|EXCHANGE|ALTER|SYSTEM) .*?) ON CLUSTER [`']?(\w+)[`']?")
-GRANT = re.compile(r"((?:GRANT|REVOKE) .*) (?:TO|FROM) `?(\w+)`?( WITH REPLACE OPTION)?;?")
-FORM_FIELD = re.compile(r'name="(\w+)"\r\n\r\n(.*?)\r\n--', re.DOTALL)
-# Each process numbers its own entries.
-ENTRIES = itertools.count(int(PORT) * 10_000)
+ON_CLUSTER = re.compile(r"((?:CREATE|DROP|RENAME|EXCHANGE|ALTER|SYSTEM) .*?) ON CLUSTER [`']?(\w+)[`']?(.*)", re.DOTALL | re.IGNORECASE)
+GRANT = re.compile(r"((?:GRANT|REVOKE) .*) (?:TO|FROM) `?(\w+)`?( WITH REPLACE OPTION)?;?", re.DOTALL)
+LITERAL = r"'(?:[^'\\]|\\.|'')*'"
+USER = re.compile(rf"(CREATE|ALTER|DROP) USER (?:IF NOT EXISTS )?`?(\w+)`?(?: IDENTIFIED BY ({LITERAL}))?(?: SETTINGS (.*?))?;?", re.DOTALL)
+SETTING = re.compile(rf"(\w+) = ({LITERAL}|[^,\s]+)( CONST)?")
+EXCEPTION = re.compile(rb"\r\nX-ClickHouse-Exception-Code: .*?\r\n\r\n.*?(Code: [^\n]{0,400})", re.DOTALL)
+STAND_INS = [
+    f"CREATE TABLE IF NOT EXISTS {QUEUE} AS system.distributed_ddl_queue ENGINE = Log",
+    "CREATE TABLE IF NOT EXISTS system.zookeeper (path String, name String, value String, ctime DateTime, mtime DateTime, "
+    "czxid Int64, mzxid Int64, pzxid Int64, version Int32, cversion Int32, numChildren Int32, dataLength Int32) ENGINE = Null",
+]
+
+
+@dataclass(frozen=True)
+class Member:
+    http_port: int
+    tcp_port: int
+    uuid: str
+
+    @classmethod
+    def at(cls, home: Path) -> Member:
+        config = ElementTree.parse(home / "config.d/cluster.xml")
+        uuid = (home / "data/uuid").read_text(encoding="utf-8")
+        return cls(int(config.findtext("http_port", "")), int(config.findtext("tcp_port", "")), uuid)
+
+
+OWN = Member.at(HOME)
+MEMBERS = [OWN, *(Member.at(home) for home in HOME.parent.glob("member-*/") if home != HOME)]
+# Each server that a distributed query reaches evaluates this for itself.
+SERVER_UUID = "multiIf(" + "".join(f"tcpPort() = {member.tcp_port}, toUUID('{member.uuid}'), " for member in MEMBERS) + "serverUUID())"
+# Each member numbers its own entries.
+ENTRIES = itertools.count(OWN.http_port * 10_000)
+
+
+class RefusedError(Exception):
+    """It has the engine's whole HTTP answer."""
+
+
+def listen(first: list[str], port_pipe: int, stop_pipe: int) -> None:
+    """Runs the first statements, writes its HTTP port to one pipe, and serves until the other is closed."""
+    script = [
+        *first,
+        "SYSTEM START LISTEN HTTP",
+        "SYSTEM START LISTEN TCP",
+        f"INSERT INTO FUNCTION file('/dev/fd/{port_pipe}', TabSeparated) SELECT getServerPort('http_port')",
+        f"SELECT * FROM file('/dev/fd/{stop_pipe}', LineAsString) SETTINGS storage_file_read_method = 'read'",
+    ]
+    # Only this entry point can listen. It reads config.xml in the working directory.
+    if error := chdb._chdb.query(";".join(script), "TabSeparated", path=f"{HOME}/data").error_message():
+        raise RuntimeError(error)
 
 
 class Engine:
-    """The engine and its users' rights. It runs for as long as one session is open."""
+    """Starts the engine for the first request, and again for the first one after its files have changed."""
 
     def __init__(self) -> None:
-        self.rights: dict[str, list[str]] = {}
-        self.is_outdated = True
-        self.sessions = 0
         self.changed = threading.Condition()
-        self.anchor: Any = None
+        self.is_outdated = True
+        self.requests = 0
+        self.port = 0
+        self.running: tuple[threading.Thread, int] | None = None
 
-    def grant(self, user: str, statement: str, replaces: bool) -> None:
+    @contextmanager
+    def change(self) -> Iterator[None]:
         with self.changed:
-            self.rights[user] = [*([] if replaces else self.rights.get(user, [])), statement]
+            yield
             self.is_outdated = True
 
     @contextmanager
-    def session(self) -> Iterator[Any]:
+    def connection(self) -> Iterator[socket.socket]:
         with self.changed:
-            self.changed.wait_for(lambda: not self.is_outdated or self.sessions == 0)
+            self.changed.wait_for(lambda: not self.is_outdated or self.requests == 0)
             if self.is_outdated:
                 self.restart()
-            self.sessions += 1
+            self.requests += 1
         try:
-            with closing(chdb.connect(SOURCE)) as session:
-                yield session
+            with socket.create_connection(("127.0.0.1", self.port)) as connection:
+                yield connection
         finally:
             with self.changed:
-                self.sessions -= 1
+                self.requests -= 1
                 self.changed.notify_all()
 
     def restart(self) -> None:
-        def grants(statements: list[str]) -> str:
-            return "<grants>" + "".join(f"<query>{escape(it)}</query>" for it in statements) + "</grants>"
-
-        if self.anchor is not None:
-            self.anchor.close()
-        roles = {user: [*rights, f"GRANT SELECT ON {QUEUE}"] for user, rights in self.rights.items()}
-        roles["everything"] = ["GRANT ALL ON *.* WITH GRANT OPTION"]
-        admin = grants([f"GRANT {role}" for role in roles])
-        Path(DIRECTORY, "users.xml").write_text(
-            f"<clickhouse><profiles><default/></profiles><users><{ADMIN}><password/>{admin}</{ADMIN}></users><roles>"
-            + "".join(f"<{role}>{grants(rights)}</{role}>" for role, rights in roles.items())
-            + "</roles></clickhouse>",
-            encoding="utf-8",
-        )
-        self.anchor = chdb.connect(SOURCE)
-        self.anchor.query(f"CREATE TABLE IF NOT EXISTS {QUEUE} AS system.distributed_ddl_queue ENGINE = Log")
-        self.is_outdated = False
+        if self.running is not None:
+            thread, stop = self.running
+            os.close(stop)
+            thread.join()
+        (port_reader, port_writer), (stop_reader, stop) = os.pipe(), os.pipe()
+        serve = in_process_lts.imitate if chdb.engine_version.startswith("26.3.") else listen
+        thread = threading.Thread(target=serve, args=(STAND_INS, port_writer, stop_reader), daemon=True)
+        thread.start()
+        self.port, self.running, self.is_outdated = int(os.read(port_reader, 16)), (thread, stop), False
 
 
 ENGINE = Engine()
+
+
+@contextmanager
+def user_file(name: str) -> Iterator[tuple[ElementTree.Element, ElementTree.Element]]:
+    """Gives the user and its profile, and stores them afterwards."""
+    file = HOME / f"users.d/{name}.xml"
+    empty = (
+        f"<clickhouse><profiles><{name}/></profiles><users><{name}><profile>{name}</profile>"
+        f"<password_sha256_hex>{sha256().hexdigest()}</password_sha256_hex>"
+        f"<grants><query>GRANT SELECT ON {QUEUE}</query></grants></{name}></users></clickhouse>"
+    )
+    with ENGINE.change():
+        root = ElementTree.fromstring(file.read_text(encoding="utf-8") if file.exists() else empty)
+        yield root[1][0], root[0][0]
+        ElementTree.ElementTree(root).write(file, encoding="utf-8")
+
+
+def change_access(statement: str) -> bool:
+    """Whether the statement was about a user or its grants."""
+    if found := GRANT.fullmatch(statement):
+        with user_file(found[2]) as ((_, _, grants), _):
+            if found[3]:
+                del grants[1:]
+            ElementTree.SubElement(grants, "query").text = found[1]
+    elif (found := USER.fullmatch(statement)) and found[1] == "DROP":
+        with ENGINE.change():
+            (HOME / f"users.d/{found[2]}.xml").unlink()
+    elif found:
+        with user_file(found[2]) as ((_, password, _), profile):
+            if found[3] is not None:
+                password.text = sha256(unquoted(found[3]).encode()).hexdigest()
+            if found[4] is not None:
+                profile.clear()
+                constraints = ElementTree.SubElement(profile, "constraints")
+                for name, value, is_const in SETTING.findall(found[4]):
+                    ElementTree.SubElement(profile, name).text = unquoted(value)
+                    if is_const:
+                        ElementTree.SubElement(ElementTree.SubElement(constraints, name), "const")
+    return found is not None
+
+
+def unquoted(value: str) -> str:
+    return re.sub(r"[\\'](.)", r"\1", value[1:-1]) if value.startswith("'") else value
 
 
 def literal(text: str) -> str:
     return "'" + text.replace("\\", "\\\\").replace("'", "\\'") + "'"
 
 
-def run(statement: str, parameters: dict[str, str], user: str) -> bytes:
-    if found := GRANT.fullmatch(statement):
-        ENGINE.grant(found[2], found[1], replaces=bool(found[3]))
-        return b""
-    if statement.startswith(("CREATE USER", "ALTER USER")):
-        return query(f"EXPLAIN AST {statement}", parameters, user)
-    if not (found := ON_CLUSTER.match(statement)):
-        return query(statement, parameters, user)
-    query(f"EXPLAIN AST {statement}", parameters, user)
-    entry = (
-        f"INSERT INTO {QUEUE} (entry, cluster, query, settings, host, port, status, exception_code, exception_text) "
-        f"SELECT 'query-{next(ENTRIES):010}', '{found[2]}', formatQuerySingleLine({literal(statement)}), "
-        f"map('log_comment', getSetting('log_comment')), host_name, port, 'Finished', 0, '' "
-        f"FROM system.clusters WHERE cluster = '{found[2]}'"
-    )
-    for step, sender in [(found[1] + statement[found.end() :], user), (entry, ADMIN)]:
-        query(step, parameters, sender)
-        for port in PEER_PORTS:
-            ask_peer(int(port), step, parameters, sender)
-    return b""
-
-
-def query(statement: str, parameters: dict[str, str], user: str) -> bytes:
-    statement = statement.replace("serverUUID()", f"toUUID('{SERVER_UUID}')")
-    statement = statement.replace("FROM system.distributed_ddl_queue", f"FROM {QUEUE}")
-    if VERSION.exists():
-        statement = statement.replace("version()", literal(VERSION.read_text(encoding="utf-8")))
-    settings = {"implicit_select": "0"} | {name: value for name, value in parameters.items() if name not in NOT_SETTINGS}
-    with ENGINE.session() as session:
-        if user != ADMIN:
-            session.query(f"SET ROLE `{user}`")
-        session.query("SET " + ", ".join(f"{name} = {literal(value)}" for name, value in settings.items()))
-        if "database" in parameters:
-            session.query(f"USE `{parameters['database']}`")
-        return bytes(session.query(statement, parameters.get("default_format", "TabSeparated")).bytes())
-
-
-def ask_peer(port: int, statement: str, parameters: dict[str, str], user: str) -> None:
-    with closing(HTTPConnection("127.0.0.1", port)) as peer:
-        peer.request("POST", "/?" + urlencode(parameters), statement.encode(), {"X-ClickHouse-User": user})
-        answer = peer.getresponse()
-        text = answer.read().decode()
-        if answer.status != 200:
-            raise RuntimeError(text)
+def ask(port: int, path: str, headers: dict[str, str], statement: str) -> None:
+    with closing(HTTPConnection("127.0.0.1", port)) as member:
+        member.request("POST", path, statement.encode(), headers)
+        answer = member.getresponse()
+        if code := answer.getheader("X-ClickHouse-Exception-Code"):
+            raise RefusedError(f"HTTP/1.0 {answer.status} \r\nX-ClickHouse-Exception-Code: {code}\r\n\r\n".encode() + answer.read())
+        answer.read()
 
 
 class Handler(BaseHTTPRequestHandler):
-    def user(self) -> str:
-        basic = base64.b64decode(self.headers.get("Authorization", "").removeprefix("Basic ")).decode()
-        return self.headers.get("X-ClickHouse-User") or basic.partition(":")[0] or ADMIN
+    def body(self) -> bytes:
+        if "Transfer-Encoding" not in self.headers:
+            return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        chunks = []
+        while size := int(self.rfile.readline(), 16):
+            chunks.append(self.rfile.read(size + 2)[:size])
+        self.rfile.readline()
+        return b"".join(chunks)
+
+    def own_headers(self) -> dict[str, str]:
+        framing = ("connection", "content-length", "transfer-encoding")
+        return {name: value for name, value in self.headers.items() if name.lower() not in framing}
 
     def do_POST(self) -> None:
-        statement = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        parameters = dict(parse_qsl(urlsplit(self.path).query, keep_blank_values=True))
-        if self.headers.get_content_type() == "multipart/form-data":
-            parameters |= dict(FORM_FIELD.findall(statement))
-            statement = parameters.pop("query")
+        body = self.body()
+        statement = body.decode(errors="replace")
+        on_cluster = ON_CLUSTER.fullmatch(statement)
         try:
-            body = run(statement, parameters, self.user())
-            self.send_response_only(200)
-        except RuntimeError as error:
-            print("REFUSED", self.user(), repr(str(error)[:400]), repr(statement), file=sys.stderr, flush=True)
-            # The library of 26.3 wraps an error of Keeper in a second one.
-            body = re.sub(r"^Code: 999\. DB::Exception: (?=Code: 999)", "", str(error)).encode()
-            self.send_response_only(500)
-            if code := re.match(r"Code: (\d+)", str(error)):
-                self.send_header("X-ClickHouse-Exception-Code", code[1])
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
+            if on_cluster:
+                self.run_on_cluster(on_cluster)
+            elif statement == "SYSTEM RELOAD CONFIG":
+                with ENGINE.change():
+                    pass
+            elif not change_access(statement):
+                return self.pass_on(body)
+        except RefusedError as refused:
+            self.wfile.write(refused.args[0])
+        else:
+            self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n")
+
+    def run_on_cluster(self, statement: re.Match[str]) -> None:
+        head, cluster, rest = statement.groups()
+        comment = dict(parse_qsl(urlsplit(self.path).query)).get("log_comment", "")
+        entry = (
+            f"INSERT INTO {QUEUE} (entry, cluster, query, settings, host, port, status, exception_code, exception_text) "
+            f"SELECT 'query-{next(ENTRIES):010}', '{cluster}', formatQuerySingleLine({literal(statement[0])}), "
+            f"map('log_comment', {literal(comment)}), host_name, port, 'Finished', 0, '' FROM system.clusters WHERE cluster = '{cluster}'"
+        )
+        for member in MEMBERS:
+            ask(member.http_port, self.path, self.own_headers(), head + rest)
+        for member in MEMBERS:
+            ask(member.http_port, "/?log_queries=0", {}, entry)
+
+    def pass_on(self, body: bytes) -> None:
+        """The client gets the engine's answer byte for byte."""
+        sent = body.replace(b"serverUUID()", SERVER_UUID.encode()).replace(b"FROM system.distributed_ddl_queue", f"FROM {QUEUE}".encode())
+        headers = self.own_headers() | {"Connection": "close", "Content-Length": str(len(sent))}
+        head = "\r\n".join([self.requestline, *(f"{name}: {value}" for name, value in headers.items()), "", ""])
+        answer = b""
+        with ENGINE.connection() as engine, suppress(ConnectionError):
+            engine.sendall(head.encode() + sent)
+            while data := engine.recv(1 << 16):
+                answer += data[: max(0, 4096 - len(answer))]
+                self.wfile.write(data)
+        if found := EXCEPTION.search(answer):
+            print("REFUSED", found[1], body[:4000], file=sys.stderr, flush=True)
+
+
+def end(failure: threading.ExceptHookArgs) -> None:
+    print("The engine has failed:", failure.exc_value, file=sys.stderr, flush=True)
+    os._exit(1)
 
 
 if __name__ == "__main__":
+    os.chdir(HOME)
+    (HOME / "users.d").mkdir(exist_ok=True)
+    # Engines with one `sessions_path` would end each other's Keeper session, because their own UUIDs are all nil.
+    (HOME / "config.d/in_process.xml").write_text(
+        '<clickhouse><http_port>0</http_port><logger remove="1"/>'
+        f"<zookeeper><sessions_path>/sessions-{OWN.uuid}</sessions_path></zookeeper></clickhouse>",
+        encoding="utf-8",
+    )
+    threading.excepthook = end
     ThreadingHTTPServer.request_queue_size = 64
-    ThreadingHTTPServer(("127.0.0.1", int(PORT)), Handler).serve_forever()
+    ThreadingHTTPServer(("127.0.0.1", OWN.http_port), Handler).serve_forever()

@@ -10,6 +10,7 @@ use super::small_disk::{self, SmallDisk};
 use super::spec::{HARNESS, HARNESS_PASSWORD, Lane, MemberSpec};
 use crate::error::Result;
 use crate::leash::{Launch, Leashed};
+use crate::paths;
 use crate::poll::{Seen, eventually};
 
 const READY_WITHIN: Duration = Duration::from_secs(120);
@@ -125,6 +126,7 @@ async fn launch(client: &Client, lane: Lane, disks: &[SmallDisk]) -> Result<Leas
         Launch::new(&name, small_disk::UNSHARE, log).args(small_disk::arguments(disks)).arg(lane.program()?)
     };
     let mut process = program
+        .args(lane.is_engine().then(|| paths::root().join("tools/in_process.py")))
         .arg("server")
         .arg(format!("--config-file={}", config::main_file(&client.spec).display()))
         // With the watchdog, signals would reach its parent instead of the server.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use uuid::Uuid;
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::keeper::KEEPER_MAP_PREFIX;
 use crate::{paths, ports};
 
@@ -17,14 +17,31 @@ pub const PUBLISHER: &str = "publisher";
 pub(crate) const HARNESS: &str = "harness";
 pub(crate) const HARNESS_PASSWORD: &str = "harness";
 
-/// The release line of the servers. `CLICKHOUSE_BINARY` replaces both with the user's own program.
+/// The release line of the servers. `CLICKHOUSE_BINARY` replaces 25.8 and 24.8 with the user's own program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lane {
     V25_8,
     V24_8,
+    /// The newest in-process engine, behind `tools/in_process.py`. It has only plain tables.
+    Engine26_12,
+    /// The same for the LTS line. It has no native port, and writes no query log.
+    Engine26_3,
 }
 
 impl Lane {
+    /// The in-process engine that `E2E_ENGINE` selects.
+    pub fn engine() -> Result<Self> {
+        match std::env::var("E2E_ENGINE").unwrap_or_default().as_str() {
+            "" | "26.11" | "26.12" => Ok(Self::Engine26_12),
+            "26.3" => Ok(Self::Engine26_3),
+            other => Err(Error::other("E2E_ENGINE", format!("expected 26.12 or 26.3, found {other}"))),
+        }
+    }
+
+    pub fn is_engine(self) -> bool {
+        matches!(self, Self::Engine26_12 | Self::Engine26_3)
+    }
+
     /// The user's own `clickhouse` program, if one is named.
     pub fn own_binary() -> Option<PathBuf> {
         let named = std::env::var_os("CLICKHOUSE_BINARY").filter(|path| !path.is_empty());
@@ -34,6 +51,8 @@ impl Lane {
     /// The line as reports name it.
     pub fn name(self) -> &'static str {
         match self {
+            Self::Engine26_12 => "26.12",
+            Self::Engine26_3 => "26.3",
             _ if Self::own_binary().is_some() => "binary",
             Self::V25_8 => "25.8",
             Self::V24_8 => "24.8",
@@ -41,9 +60,14 @@ impl Lane {
     }
 
     pub fn program(self) -> Result<PathBuf> {
-        match Self::own_binary() {
-            Some(path) => paths::existing(path, "set CLICKHOUSE_BINARY to the path of a clickhouse program"),
-            None => paths::tool(&format!("clickhouse-{}", self.name())),
+        let python = |venv: &str| paths::root().join(".tools").join(venv).join("bin/python");
+        match (self, Self::own_binary()) {
+            (Self::Engine26_12, _) => paths::existing(python("venv-26"), "tools/setup"),
+            (Self::Engine26_3, _) => paths::existing(python("venv-26.3"), "tools/setup lts"),
+            (_, Some(path)) => {
+                paths::existing(path, "set CLICKHOUSE_BINARY to the path of a clickhouse program")
+            }
+            (_, None) => paths::tool(&format!("clickhouse-{}", self.name())),
         }
     }
 }

@@ -14,6 +14,7 @@
 
 use crate::database::{Database, version};
 use crate::expected::{Expected, all as all_of};
+use publication_e2e::cluster::Lane;
 use publication_e2e::error::Context;
 use publication_e2e::{Error, Result, paths};
 use serde_json::{Map, Value};
@@ -30,9 +31,10 @@ impl File {
         Self { name: name.display().to_string(), text: std::fs::read_to_string(path).unwrap() }
     }
 
-    /// The in-process engine has no real users, and cannot create a queue after its first restart.
-    pub fn needs_a_server(&self) -> bool {
-        ["ALTER USER", "ROW POLICY", "REVOKE", "Kafka("].iter().any(|statement| self.text.contains(statement))
+    /// No engine has row policies, or can create a queue after its first restart. That of 26.3 has no real users either.
+    pub fn runs_on(&self, engine: Lane) -> bool {
+        let of_users: &[&str] = if engine == Lane::Engine26_3 { &["ALTER USER", "REVOKE"] } else { &[] };
+        !["ROW POLICY", "Kafka("].iter().chain(of_users).any(|statement| self.text.contains(statement))
     }
 
     pub async fn play(&self, db: &Database) -> Result<()> {

@@ -5,10 +5,6 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
-#[allow(dead_code)] // the live suite uses the rest
-#[path = "../live/in_process.rs"]
-mod in_process;
-
 mod clusters;
 mod database;
 mod expected;
@@ -25,6 +21,7 @@ use database::Database;
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use libtest_mimic::{Arguments, Trial};
+use publication_e2e::cluster::Lane;
 use publication_e2e::{Result, trial};
 use servers::{Choice, Servers};
 use std::ops::Range;
@@ -36,7 +33,7 @@ const SEEDS: Range<u64> = 1..6;
 
 type Play = fn(Database) -> LocalBoxFuture<'static, Result<()>>;
 
-/// These need a server's users, process list or query log, which the in-process engine lacks.
+/// These need a server's users, process list or query log, which the engine of 26.3 lacks.
 const ON_A_SERVER: &[(&str, Play)] = &[
     ("reads_equal_tables_once", |db| reads::equal_tables_once(db).boxed_local()),
     ("reads_do_not_grow_with_the_differences", |db| reads::do_not_grow(db).boxed_local()),
@@ -87,8 +84,8 @@ fn main() {
     let mut arguments = Arguments::from_args();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     let suite = Arc::new(Suite { runtime, choice: Choice::from_env().unwrap(), shared: OnceCell::new() });
-    let is_in_process = matches!(suite.choice, Choice::InProcess);
-    if is_in_process {
+    let engine = suite.choice.engine();
+    if engine.is_some() {
         // Each GRANT restarts that engine, which would start another case's merges.
         arguments.test_threads = Some(1);
     }
@@ -97,16 +94,18 @@ fn main() {
         suite.shared("diff_finds_what_differs", files::main_path),
         suite.shared("types_tell_all_values_apart", types::on_one_server),
     ];
-    for file in files::all().into_iter().filter(|file| !(is_in_process && file.needs_a_server())) {
+    for file in files::all().into_iter().filter(|file| engine.is_none_or(|lane| file.runs_on(lane))) {
         trials.push(suite.shared(&file.name.clone(), move |db| async move { file.play(&db).await }));
     }
     for seed in seeds() {
         trials.push(suite.shared(&format!("judge_seed_{seed}"), move |db| judge::play(db, seed)));
     }
-    if !is_in_process {
+    if engine != Some(Lane::Engine26_3) {
         trials.extend(ON_A_SERVER.iter().map(|(name, play)| suite.shared(name, *play)));
     }
-    if let Choice::Own(lane) = suite.choice {
+    if let Choice::Own(lane) = suite.choice
+        && engine.is_none()
+    {
         trials.extend([
             suite.apart("fault_of_a_server_that_goes_away", move || faults::server_goes_away(lane)),
             suite.apart("shards_with_two_replicas", move || shards::play(lane)),

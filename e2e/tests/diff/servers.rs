@@ -1,16 +1,13 @@
 //! The servers that the cases run on.
 
-use crate::in_process;
 use publication_e2e::cluster::{ClickHouseCluster, Client, ClusterSpec, External, Lane, Member};
 use publication_e2e::keeper_server::KeeperServer;
-use publication_e2e::leash::Leashed;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::{Error, Result};
 
 /// What the variables select for the shared server.
 pub enum Choice {
     Own(Lane),
-    InProcess,
     External(External),
 }
 
@@ -21,7 +18,7 @@ impl Choice {
         }
         let variable = |name| std::env::var(name).unwrap_or_default();
         match variable("E2E_LINE").as_str() {
-            _ if !variable("E2E_ENGINE").is_empty() => Ok(Self::InProcess),
+            _ if !variable("E2E_ENGINE").is_empty() => Lane::engine().map(Self::Own),
             "" | "25.8" => Ok(Self::Own(Lane::V25_8)),
             "24.8" => Ok(Self::Own(Lane::V24_8)),
             other => Err(Error::other("E2E_LINE", format!("expected 25.8 or 24.8, found {other}"))),
@@ -31,16 +28,20 @@ impl Choice {
     pub fn name(&self) -> &str {
         match self {
             Self::Own(lane) => lane.name(),
-            Self::InProcess if in_process::is_lts() => "26.3",
-            Self::InProcess => "26.12",
             Self::External(external) => &external.engine,
+        }
+    }
+
+    pub fn engine(&self) -> Option<Lane> {
+        match self {
+            Self::Own(lane) if lane.is_engine() => Some(*lane),
+            _ => None,
         }
     }
 
     pub async fn start(&self) -> Result<Servers> {
         match self {
             Self::Own(lane) => Servers::alone(*lane, "UTC").await,
-            Self::InProcess => Servers::in_process().await,
             Self::External(external) => Ok(Servers::of(ClickHouseCluster::external(external), work()?)),
         }
     }
@@ -49,14 +50,13 @@ impl Choice {
 /// The fields are dropped from the top, so the directory goes last.
 pub struct Servers {
     pub cluster: ClickHouseCluster,
-    _engines: Vec<Leashed>,
     _zookeeper: Option<KeeperServer>,
     pub work: WorkDir,
 }
 
 impl Servers {
     fn of(cluster: ClickHouseCluster, work: WorkDir) -> Self {
-        Self { cluster, _engines: Vec::new(), _zookeeper: None, work }
+        Self { cluster, _zookeeper: None, work }
     }
 
     /// One server that knows no Keeper and no cluster.
@@ -75,15 +75,7 @@ impl Servers {
         let mut spec = ClusterSpec::sharded(shards, zookeeper.address(), work.path())?;
         spec.publisher = false;
         let cluster = ClickHouseCluster::start_spec(spec, lane).await?;
-        Ok(Self { cluster, _engines: Vec::new(), _zookeeper: Some(zookeeper), work })
-    }
-
-    async fn in_process() -> Result<Self> {
-        let work = work()?;
-        let zookeeper = KeeperServer::start(&work.subdir("keeper")?).await?;
-        let (engines, external) = in_process::start_external(&zookeeper.address(), work.path(), 1).await;
-        let cluster = ClickHouseCluster::external(&external);
-        Ok(Self { cluster, _engines: engines, _zookeeper: Some(zookeeper), work })
+        Ok(Self { cluster, _zookeeper: Some(zookeeper), work })
     }
 
     pub fn clients(&self) -> Vec<Client> {

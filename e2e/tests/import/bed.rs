@@ -2,10 +2,10 @@
 
 use crate::source::{Certificates, GRAPHITE, Origin, Source};
 use futures::future::try_join_all;
-use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Member};
+use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Lane, Member};
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition, merge};
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, as_after_init, condition, merge};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Options, Result, paths};
 use serde::Deserialize;
@@ -28,6 +28,8 @@ pub enum Layout {
     Shards,
     /// Two shards of one replica. The second joins with [`NewCluster::grow`].
     Growing,
+    /// The in-process engine 26.12 as the only server, with plain tables.
+    Engine,
 }
 
 /// The fields are dropped from the top.
@@ -53,9 +55,13 @@ impl Bed {
             Layout::Replicas => (1, 2),
             Layout::Shards => (2, 2),
             Layout::Growing => (2, 1),
+            Layout::Engine => (1, 1),
         };
-        let options =
+        let mut options =
             Options { name: "import".to_owned(), publisher: false, shards, members, ..Options::default() };
+        if layout == Layout::Engine {
+            (options.lane, options.publisher) = (Lane::Engine26_12, true);
+        }
         let mut env = Environment::start(options).await?;
         if layout == Layout::Growing {
             env.cluster.list_all_but(&[1]).await?;
@@ -64,15 +70,19 @@ impl Bed {
         let source_ca = env.work.write("source-ca.pem", &certificates.ca)?;
         let trust =
             format!("<openSSL><client><caConfig>{}</caConfig></client></openSSL>", source_ca.display());
+        // An import replicates its tables on a server that has the macros for that.
+        let plain = if layout == Layout::Engine { r#"<macros remove="1"/>"# } else { "" };
         for member in &env.cluster.members {
-            member
-                .spec
-                .add_file("config.d/import.xml", &format!("<clickhouse>{trust}{GRAPHITE}</clickhouse>"))?;
+            let settings = format!("<clickhouse>{trust}{plain}{GRAPHITE}</clickhouse>");
+            member.spec.add_file("config.d/import.xml", &settings)?;
         }
         // A server reads these settings only when it starts.
         try_join_all(env.cluster.members.iter_mut().map(Member::restart)).await?;
         env.start_operator().await?;
-        init(&env, layout == Layout::Growing).await?;
+        match layout {
+            Layout::Engine => set_up_without_init(&env).await?,
+            _ => init(&env, layout == Layout::Growing).await?,
+        }
         let kubeconfig = author(&env).await?;
         let mut new = NewCluster { env, kubeconfig, source_ca, spec: Value::Null };
         new.open_every_database().await?;
@@ -153,6 +163,17 @@ async fn init(env: &Environment, rebuilds: bool) -> Result<()> {
         .env("KUBECONFIG", env.control_plane.kubeconfig());
     command.envs([("CLICKHOUSE_USER", user), ("CLICKHOUSE_PASSWORD", password)]);
     paths::output(&mut command, None).await.map(drop)
+}
+
+/// `init` finds no place on the engine in which it could store users.
+async fn set_up_without_init(env: &Environment) -> Result<()> {
+    env.cluster
+        .sql(0, "GRANT ALTER DELETE, ALTER SETTINGS ON shop*.*, TABLE ENGINE ON * TO publisher")
+        .await?;
+    env.apply_platform().await?;
+    let mut cluster = env.publication_cluster();
+    as_after_init(&mut cluster);
+    env.apply(&cluster).await
 }
 
 async fn author(env: &Environment) -> Result<PathBuf> {

@@ -17,6 +17,8 @@ use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
 pub const WITHIN: Duration = Duration::from_secs(600);
+/// Only newer servers have this error.
+const NOTHING_TO_KILL: i32 = 785;
 
 pub struct Running {
     line: String,
@@ -90,9 +92,11 @@ impl Running {
         let status = tokio::time::timeout(WITHIN, self.child.wait()).await;
         if let Some(server) = &self.behind_proxy {
             // A server ends a read when its client goes away, but the proxy keeps the connection open.
-            server
-                .sql("KILL QUERY WHERE startsWith(query_id, 'import-') AND query_kind = 'Select' ASYNC")
-                .await?;
+            let kill = "KILL QUERY WHERE startsWith(query_id, 'import-') AND query_kind = 'Select' ASYNC";
+            match server.sql(kill).await {
+                Ok(_) | Err(Error::Sql { code: Some(NOTHING_TO_KILL), .. }) => {}
+                Err(error) => return Err(error),
+            }
         }
         let read = |name| std::fs::read_to_string(self.folder.path().join(name)).context(name);
         let outcome = Outcome {

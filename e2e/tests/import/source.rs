@@ -25,6 +25,8 @@ pub enum Origin {
     Replicas,
     /// Two shards of two replicas of 25.8.
     Shards,
+    /// The in-process engine 26.12, without Keeper.
+    Engine,
 }
 
 impl Origin {
@@ -32,6 +34,7 @@ impl Origin {
         match self {
             Self::Server => Lane::V24_8,
             Self::Replicas | Self::Shards => Lane::V25_8,
+            Self::Engine => Lane::Engine26_12,
         }
     }
 }
@@ -51,7 +54,7 @@ impl Source {
     pub async fn start(origin: Origin, certificates: &Certificates) -> Result<Self> {
         let work = WorkDir::new("import-source")?;
         let (mut spec, zookeeper) = match origin {
-            Origin::Server => (ClusterSpec::alone(work.path())?, None),
+            Origin::Server | Origin::Engine => (ClusterSpec::alone(work.path())?, None),
             Origin::Replicas | Origin::Shards => {
                 let shards: &[usize] = if origin == Origin::Shards { &[2, 2] } else { &[2] };
                 let zookeeper = KeeperServer::start(&work.subdir("keeper")?).await?;
@@ -59,6 +62,10 @@ impl Source {
             }
         };
         spec.publisher = false;
+        if origin == Origin::Engine {
+            // Its native port tells its true UUID, and its HTTP port must agree.
+            spec.members[0].server_uuid = uuid::Uuid::nil();
+        }
         let one_cluster = format!(r#"<remote_servers><{OTHER_CLUSTER} remove="1"/></remote_servers>"#);
         for member in &spec.members {
             member.add_file(

@@ -70,7 +70,7 @@ impl<'a> Stage<'a> {
         }
         source.cluster.create_database(&database).await?;
         let this = Self {
-            old: Side::new(&database, &source.cluster, shape.source != Origin::Server),
+            old: Side::new(&database, &source.cluster, source.cluster.members.len() > 1),
             new: Side::new(&database, &cluster.env.cluster, shape.database == DatabaseEngine::Atomic),
             source,
             cluster,

@@ -12,7 +12,6 @@ mod catalog;
 mod contract;
 mod failures;
 mod health;
-mod in_process;
 mod keeper_queue;
 mod newest_bed;
 mod newest_engine;
@@ -52,9 +51,21 @@ struct Live {
 
 impl Live {
     async fn start(name: &str, lane: Lane) -> Self {
+        Self::with_members(name, lane, 2).await
+    }
+
+    /// The in-process engine as the only member, with an empty database `shop`.
+    async fn engine(name: &str) -> Self {
+        let live = Self::with_members(name, Lane::engine().unwrap(), 1).await;
+        live.cluster.create_database("shop").await.unwrap();
+        live
+    }
+
+    async fn with_members(name: &str, lane: Lane, members: usize) -> Self {
         let work = WorkDir::new(name).unwrap();
         let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
-        let cluster = ClickHouseCluster::start(2, lane, zookeeper.address(), work.path()).await.unwrap();
+        let cluster =
+            ClickHouseCluster::start(members, lane, zookeeper.address(), work.path()).await.unwrap();
         cluster.create_database(CONTROL).await.unwrap();
         Self { cluster, zookeeper, _work: work }
     }
@@ -80,6 +91,11 @@ impl Live {
         let members = self.cluster.spec.members.iter();
         members.map(|m| ServerUuid::parse(&m.server_uuid.to_string()).unwrap()).collect()
     }
+}
+
+/// Whether the in-process engine is that of the LTS line.
+fn is_lts() -> bool {
+    Lane::engine().unwrap() == Lane::Engine26_3
 }
 
 /// For the harness's servers, as the operator's user.

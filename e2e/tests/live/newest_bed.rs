@@ -1,59 +1,32 @@
 //! The operator on the in-process 26.x engine, with plain MergeTree tables. Its users have only the grants that `grants` prints.
 
-use super::in_process;
-use publication_e2e::keeper_server::KeeperServer;
+use super::is_lts;
+use publication_e2e::cluster::{Lane, Member};
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::leash::Leashed;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, merge, secret};
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::{Fault, Overlay, Rewriter, Rule, Statement};
-use publication_e2e::workdir::WorkDir;
+use publication_e2e::proxy::{Fault, Overlay, Rule};
 use publication_e2e::{Environment, Options, paths};
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 pub const WITHIN: Duration = Duration::from_secs(240);
 /// The database, and the authors' namespace.
 pub const SHOP: &str = "shop";
-/// Probes for what this engine lacks, and for whether its query cache judges functions.
-const LACKING: [&str; 4] = [
-    "QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS",
-    "No query to kill",
-    "identifier 'system.zookeeper'",
-    "There is no port named",
-];
+/// Probes for whether the query cache judges functions, and for a query that still runs.
+const PROBES: [&str; 2] = ["QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS", "No query to kill"];
+/// Probes for what the engine of 26.3 lacks. The operator asks whether the query log exists only after a read of it has failed.
+const LACKING_ON_LTS: [&str; 2] = ["There is no port named", "identifier 'system.query_log'"];
 const ALL_CONNECTION_TRIES_FAILED: u16 = 279;
 
 /// The in-process engine of 26.3 writes no query log, so a rebuild cannot know the writers.
 fn unavoidable_risk() -> Option<&'static str> {
-    in_process::is_lts().then_some("LostInserts")
+    is_lts().then_some("LostInserts")
 }
 
-/// The engine lacks `system.zookeeper`. A server shows no nodes of plain tables there, so that read gets no rows (X-5, X-6).
-struct NoNodes;
-
-impl Rewriter for NoNodes {
-    fn rewrite(&self, statement: &Statement) -> Option<String> {
-        const OF_TABLES: &str = "WHERE path IN (SELECT arrayJoin(arrayPushBack(";
-        const EMPTY: &str = "(SELECT '' AS path, '' AS name, '' AS value, toDateTime(0) AS ctime, \
-                             toInt64(0) AS czxid, toInt64(0) AS pzxid WHERE 0)";
-        let read = format!("FROM system.zookeeper {OF_TABLES}");
-        statement
-            .text
-            .contains(&read)
-            .then(|| statement.text.replace(&read, &format!("FROM {EMPTY} {OF_TABLES}")))
-    }
-}
-
-/// Fields are dropped from the top, so the engines end before their directory is removed.
 pub struct Bed {
     pub env: Environment,
-    _no_nodes: Arc<NoNodes>,
-    _engines: Vec<Leashed>,
-    _zookeeper: KeeperServer,
-    work: WorkDir,
 }
 
 impl Bed {
@@ -65,17 +38,11 @@ impl Bed {
 
     /// `spec` has further fields of the PublicationCluster.
     pub async fn start_with(name: &str, shards: usize, spec: &Value, options: &[&str]) -> Self {
-        let work = WorkDir::new(&format!("ch-26-{name}")).unwrap();
-        let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
-        let (engines, external) = in_process::start_external(&zookeeper.address(), work.path(), shards).await;
-        let setup =
-            Options { name: format!("newest-{name}"), external: Some(external), ..Options::default() };
-        let env = Environment::start(setup).await.unwrap();
-        let no_nodes = Arc::new(NoNodes);
-        env.proxies.iter().for_each(|proxy| proxy.rewrite_with(&no_nodes));
-        let mut bed = Self { env, _no_nodes: no_nodes, _engines: engines, _zookeeper: zookeeper, work };
-        if shards > 1 {
-            bed.keep_shards_apart();
+        let (name, lane) = (format!("newest-{name}"), Lane::engine().unwrap());
+        let setup = Options { name, lane, shards, members: 1, ..Options::default() };
+        let mut bed = Self { env: Environment::start(setup).await.unwrap() };
+        if shards > 1 && is_lts() {
+            bed.keep_shards_apart().await;
         }
         bed.apply_platform(spec).await;
         bed.grant(options).await;
@@ -85,8 +52,17 @@ impl Bed {
         bed
     }
 
-    /// Each engine takes every shard for itself, and none can query another.
-    fn keep_shards_apart(&self) {
+    /// The engine of 26.3 has no native port, so none can query another. With one port for both, each takes every shard for itself.
+    async fn keep_shards_apart(&mut self) {
+        let cluster = &mut self.env.cluster;
+        let one_port = cluster.respec(|spec| {
+            spec.members[1].host = "localhost".to_owned();
+            spec.members[1].tcp_port = spec.members[0].tcp_port;
+        });
+        one_port.unwrap();
+        for shard in 0..2 {
+            cluster.restart(shard).await.unwrap();
+        }
         for (proxy, shard) in self.env.proxies.iter().zip(1..) {
             let others = format!("shard_num != {shard}");
             proxy.overlay(Some(Overlay::system("clusters").change(&others, &[("is_local", "0")])));
@@ -100,10 +76,11 @@ impl Bed {
         self.env.namespace(SHOP).await.unwrap();
         let mut cluster = self.env.publication_cluster();
         for (field, user) in [("checkUser", "checker"), ("rebuildUser", "rebuilder")] {
-            let mut login = secret("unchecked");
+            let mut login = secret("");
             login["metadata"]["name"] = user.into();
             login["stringData"]["username"] = user.into();
             self.env.apply(&login).await.unwrap();
+            self.env.cluster.sql_everywhere(&format!("CREATE USER {user}")).await.unwrap();
             cluster["spec"]["access"][0][field] = json!({"secretRef": {"name": user}});
         }
         merge(&mut cluster["spec"], spec);
@@ -121,7 +98,7 @@ impl Bed {
 
     /// The directory of the first engine.
     pub fn home(&self) -> PathBuf {
-        in_process::home(self.work.path(), 0)
+        self.env.cluster.members[0].spec.dir.clone()
     }
 
     /// With all rights, on the first engine.
@@ -147,14 +124,15 @@ impl Bed {
 
     /// The exit code and the output of a command, whose own login has all rights.
     pub async fn run(&self, args: &[&str]) -> (Option<i32>, String) {
-        self.run_as("default", args).await
+        self.run_as(self.env.cluster.members[0].login(), args).await
     }
 
-    /// The same with this user's login.
-    pub async fn run_as(&self, user: &str, args: &[&str]) -> (Option<i32>, String) {
+    /// The same with this user and password.
+    pub async fn run_as(&self, (user, password): (&str, &str), args: &[&str]) -> (Option<i32>, String) {
         let mut command = tokio::process::Command::new(paths::operator().unwrap());
         command.args(args).env("KUBECONFIG", self.env.control_plane.kubeconfig());
-        command.env("CLICKHOUSE_URL", self.env.proxies[0].url()).env("CLICKHOUSE_USER", user);
+        command.env("CLICKHOUSE_URL", self.env.proxies[0].url());
+        command.env("CLICKHOUSE_USER", user).env("CLICKHOUSE_PASSWORD", password);
         let output = command.output().await.unwrap();
         let [said, complained] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
         (output.status.code(), format!("{said}{complained}"))
@@ -209,13 +187,11 @@ impl Bed {
 
     /// The statements that an engine has refused with none of these errors.
     fn refused(&self, expected: &[&str]) -> Vec<String> {
-        let log =
-            |shard| std::fs::read_to_string(in_process::home(self.work.path(), shard).join("engine.log"));
-        let logs = String::from_iter((0..self.env.proxies.len()).map(|shard| log(shard).unwrap()));
-        // The operator asks whether the query log exists only after a read of it has failed.
-        let no_log = in_process::is_lts().then_some(&"identifier 'system.query_log'");
+        let log = |member: &Member| std::fs::read_to_string(member.spec.dir.with_extension("log")).unwrap();
+        let logs = String::from_iter(self.env.cluster.members.iter().map(log));
+        let lacking: &[&str] = if is_lts() { &LACKING_ON_LTS } else { &[] };
         let is_expected =
-            |line: &str| LACKING.iter().chain(no_log).chain(expected).any(|error| line.contains(error));
+            |line: &str| PROBES.iter().chain(lacking).chain(expected).any(|error| line.contains(error));
         logs.lines()
             .filter(|line| line.starts_with("REFUSED") && !is_expected(line))
             .map(str::to_owned)

@@ -1,11 +1,8 @@
 //! The operator's reads and KeeperMap writes on the in-process 26.x engine, which has no replication or DDL worker.
 
 use super::authority::{compare_and_swap, probes};
-use super::in_process;
 use super::{CONTROL, Live, clock, contract, random, token};
 use publication_e2e::cluster::CLUSTER;
-use publication_e2e::keeper_server::KeeperServer;
-use publication_e2e::workdir::WorkDir;
 use publication_operator::clickhouse::catalog::checkup::checkup;
 use publication_operator::clickhouse::catalog::probe::ControlTableDefinition;
 use publication_operator::clickhouse::{DistributedDdl, ReplicaCatalog, ReplicaProcesses, sql};
@@ -19,7 +16,6 @@ use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::identity::{Action, RootId};
 
 const TABLES: &[&str] = &[
-    "CREATE DATABASE shop ENGINE = Atomic",
     "CREATE TABLE shop.orders (id UInt64) ENGINE = MergeTree ORDER BY id",
     "INSERT INTO shop.orders SELECT number FROM numbers(10)",
     "CREATE TABLE shop.orders__pub_1 (id UInt64) ENGINE = ReplicatedMergeTree('/tables/new/{shard}', '{replica}') ORDER BY id",
@@ -28,12 +24,7 @@ const TABLES: &[&str] = &[
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reads_and_keeper_map_writes_on_the_newest_engine() {
-    let work = WorkDir::new("ch-26").unwrap();
-    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
-    let (engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
-    let live = Live { cluster, zookeeper, _work: work };
-    // Declared last, so that it ends before its directory is removed.
-    let _engine = engine;
+    let live = Live::engine("ch-26").await;
     for statement in TABLES {
         live.cluster.sql(0, statement).await.unwrap();
     }
@@ -54,7 +45,6 @@ fn shop(table: &str) -> TableName {
 
 async fn control_table(live: &Live) {
     let root = RootId::draw(&random(7));
-    live.cluster.create_database(CONTROL).await.unwrap();
     live.cluster.sql(0, sql::control_table_text(CONTROL, root).text()).await.unwrap();
     let probe = probes(&live.connection()).await.remove(0);
     assert_eq!(probe.control_tables, [ControlTableDefinition::expected(CONTROL, root)]);
@@ -122,7 +112,7 @@ async fn queue(live: &Live) {
          ('query-2', 'main', map(), '127.0.0.1', {port}, 'Inactive', NULL, NULL)"
     );
     live.cluster.sql(0, &insert).await.unwrap();
-    // N-8: this engine has no system.zookeeper, so the probe fails and the table answers.
+    // N-8: system.zookeeper shows nothing on this engine, so the table answers.
     let ddl = DistributedDdl::new(live.connection(), clock()).through(std::sync::Arc::default());
     for rows in [ddl.scan(CLUSTER, &tokens).await, ddl.all_ours().await, ddl.bootstraps().await] {
         let Ok([row]) = rows.as_deref() else { panic!("{rows:?}") };

@@ -1,6 +1,6 @@
 //! What the in-process 26.x engine hides from a user, and what the operator does about it.
 
-use super::in_process::is_lts;
+use super::is_lts;
 use super::newest_bed::{Bed, SHOP, WITHIN};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication};
@@ -89,10 +89,10 @@ async fn a_dependent_that_is_not_loaded_yet_is_seen() {
 #[tokio::test(flavor = "multi_thread")]
 async fn init_creates_no_table_before_its_confirmation() {
     let bed = Bed::start("probe", &[]).await;
-    // This engine uses its Keeper, but lacks the system table by which `init` recognizes one.
-    let keeper =
-        Overlay::system("tables").copy("database = 'system' AND name = 'one'", &[("name", "'zookeeper'")]);
-    bed.env.proxies[0].overlay(Some(keeper));
+    bed.run_all(&["DROP USER checker", "DROP USER rebuilder"]).await;
+    // The engine has no storage for the users that `init` would create.
+    let storage = Overlay::system("user_directories").change("1", &[("type", "'local_directory'")]);
+    bed.env.proxies[0].overlay(Some(storage));
     let url = bed.env.proxies[0].url();
     let place = ["--clickhouse-cluster", "main", "--database", SHOP, "--name", "second", "-n", PLATFORM];
     let init =

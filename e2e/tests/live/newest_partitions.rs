@@ -2,12 +2,9 @@
 
 use super::authority::{inventory, probes};
 use super::clickhouse_support::intent;
-use super::in_process;
 use super::publish::World;
-use super::{CONTROL, Live, clock, random};
+use super::{CONTROL, Live, clock, is_lts, random};
 use publication_e2e::cluster::CLUSTER;
-use publication_e2e::keeper_server::KeeperServer;
-use publication_e2e::workdir::WorkDir;
 use publication_operator::clickhouse::{Authority, DistributedDdl, ReplicaCatalog, sql};
 use publication_protocol::admission::Terms;
 use publication_protocol::authority::Mutation;
@@ -23,7 +20,6 @@ use std::sync::Arc;
 
 /// The twin has no source for partition 2, and the target none for partition 3.
 const TABLES: &[&str] = &[
-    "CREATE DATABASE shop ENGINE = Atomic",
     "CREATE TABLE shop.orders (p UInt8, at DateTime, value String) ENGINE = MergeTree PARTITION BY p ORDER BY at",
     "CREATE TABLE shop.orders__part_1 AS shop.orders",
     "INSERT INTO shop.orders SELECT arrayJoin([1, 3, 4]), 0, 'old'",
@@ -33,20 +29,17 @@ const TABLES: &[&str] = &[
 // proves: T-3, T-5
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
-    let work = WorkDir::new("ch-26-partitions").unwrap();
-    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
-    let (engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
-    let live = Live { cluster, zookeeper, _work: work };
-    // Declared last, so that it ends before its directory is removed.
-    let _engine = engine;
-    live.cluster.sql(0, "GRANT ALTER DELETE, ALTER SETTINGS ON shop.* TO publisher").await.unwrap();
+    let live = Live::engine("ch-26-partitions").await;
+    live.cluster
+        .sql(0, "GRANT ALTER DELETE, ALTER SETTINGS ON shop.*, TABLE ENGINE ON * TO publisher")
+        .await
+        .unwrap();
     let root = RootId::draw(&random(7));
-    live.cluster.create_database(CONTROL).await.unwrap();
     for statement in TABLES.iter().copied().chain([sql::control_table_text(CONTROL, root).text()]) {
         live.cluster.sql(0, statement).await.unwrap();
     }
     // 26.3 empties the partition instead.
-    if !in_process::is_lts() {
+    if !is_lts() {
         let bare = "ALTER TABLE shop.orders REPLACE PARTITION ID '3' FROM shop.orders__part_1";
         let refusal = live.cluster.sql(0, bare).await.unwrap_err().to_string();
         assert!(refusal.contains("Code: 36"), "{refusal}");
@@ -91,23 +84,22 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
 // proves: T-3, P-6
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replicated_database_passes_on_every_change_but_a_replace() {
-    let work = WorkDir::new("ch-26-log").unwrap();
-    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
-    let (_engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
+    let live = Live::engine("ch-26-log").await;
+    let cluster = &live.cluster;
     for statement in TABLES {
         cluster.sql(0, statement).await.unwrap();
     }
-    let file = in_process::home(work.path(), 0).join("data/metadata/shop.sql");
+    let file = cluster.members[0].spec.dir.join("data/metadata/shop.sql");
     let atomic = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, atomic.replace("Atomic", "Replicated('/shop', 's', 'r')")).unwrap();
-    // The engine is restarted after a GRANT.
-    cluster.sql(0, "GRANT ALTER DELETE, ALTER SETTINGS ON shop.* TO publisher").await.unwrap();
+    // This restarts the engine.
+    cluster.sql(0, "SYSTEM RELOAD CONFIG").await.unwrap();
 
     let from = "FROM shop.orders__part_1";
     let replace =
         format!("ALTER TABLE shop.orders REPLACE PARTITION ID '1' {from}, REPLACE PARTITION ID '2' {from}");
     for (statement, is_passed_on) in [
-        (replace.as_str(), in_process::is_lts()),
+        (replace.as_str(), is_lts()),
         ("ALTER TABLE shop.orders DELETE WHERE p = 1", true),
         ("DELETE FROM shop.orders WHERE p = 1", true),
         ("ALTER TABLE shop.orders MODIFY SETTING max_parts_in_total = 0", true),

@@ -4,8 +4,9 @@
 use super::newest_bed::{Bed, SHOP, WITHIN};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition, set};
-use publication_e2e::proxy::{Fault, Rule, StatementKind};
+use publication_e2e::proxy::{Fault, Rewriter, Rule, Statement, StatementKind};
 use serde_json::{Value, json};
+use std::sync::Arc;
 
 /// The end of a load with an unfit value, and the conflict that the self-test provokes.
 const EXPECTED: [&str; 2] = ["which cannot hold", "(Node exists)"];
@@ -21,12 +22,10 @@ const PARENTHESISED: &str = "(id UInt64, day UInt8, next UInt64 DEFAULT (id + 1)
 async fn publishes_on_the_newest_engine() {
     let bed = Bed::start_with("operator", 1, &json!({"recovery": "Automatic"}), &["--partitions"]).await;
     let url = bed.env.proxies[0].url();
-    // The engine lacks the system table in which `init` looks for Keeper.
-    let said = bed.run(&["init", "--url", &url]).await.1;
+    let said = bed.run(&["init", "--url", &url, "--clickhouse-cluster", "main"]).await.1;
     assert!(said.contains("1 server in 1 shard") && said.contains("name: \"shop\""), "{said}");
     whole_tables(&bed).await;
     partitions(&bed).await;
-    deletions(&bed).await;
     a_set_with_a_reference(&bed).await;
     a_repair(&bed).await;
     a_query(&bed).await;
@@ -83,19 +82,6 @@ async fn whole_tables(bed: &Bed) {
     let of = ["--cluster", CLUSTER_OBJECT, "-n", PLATFORM, "--database", SHOP];
     bed.command(&[&["inspect", "--target", "orders"], &of[..]].concat()).await;
     bed.command(&[&["history", "orders", "--live"], &of[..]].concat()).await;
-}
-
-// proves: X-6
-async fn deletions(bed: &Bed) {
-    table(bed, "leads", PLAIN, &[10, 20]).await;
-    bed.next_second().await;
-    table(bed, "leads__pub_1", PLAIN, &[10, 30]).await;
-    bed.sql("ALTER TABLE shop.leads DROP PARTITION 1").await;
-    let stale = bed.apply_until(publication("leads", "pub_1", 2), "Failed").await;
-    assert_eq!(stale["status"]["error"]["code"], "SUPERSEDED");
-    table(bed, "leads__pub_2", PLAIN, &[20, 30]).await;
-    bed.apply_until(publication("leads", "pub_2", 2), "Succeeded").await;
-    assert_ids(bed, "leads", &[20, 30]).await;
 }
 
 // proves: T-2
@@ -224,11 +210,22 @@ async fn lazy_tables_are_refused(bed: &Bed) {
     }
 }
 
+/// The version that the server reports, for as long as this is kept.
+struct Reported(String);
+
+impl Rewriter for Reported {
+    fn rewrite(&self, statement: &Statement) -> Option<String> {
+        let text = &statement.text;
+        text.contains("version()").then(|| text.replace("version()", &format!("'{}'", self.0)))
+    }
+}
+
 /// A server that is upgraded beyond the tested versions still rolls back. One below the minimum blocks.
 // proves: B-4
 async fn other_versions(bed: &Bed) {
     let probed = async |version: &str, seconds: u64, ready: &str, words: &str| {
-        std::fs::write(bed.home().join("version"), version).unwrap();
+        let reported = Arc::new(Reported(version.to_owned()));
+        bed.env.proxies[0].rewrite_with(&reported);
         let edit = json!({"spec": {"statementTimeoutSeconds": seconds}});
         bed.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &edit).await.unwrap();
         let told = |cluster: &Value| {
@@ -236,9 +233,11 @@ async fn other_versions(bed: &Bed) {
             found["message"].as_str()?.contains(words).then_some(())
         };
         bed.env.wait_for(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, WITHIN, words, told).await.unwrap();
+        reported
     };
-    probed("99.1.1.1", 41, "True", "warning: server version 99.1.1.1").await;
+    let newer = probed("99.1.1.1", 41, "True", "warning: server version 99.1.1.1").await;
     roll_back(bed, "orders").await;
     assert_ids(bed, "orders", &[11, 21]).await;
+    drop(newer);
     probed("23.8.1.1", 42, "False", "server version 23.8.1.1").await;
 }

@@ -1,6 +1,6 @@
 //! Whole rebuilds on the in-process 26.x engine. Plain SQL says which rows each table must have afterwards.
 
-use super::in_process::is_lts;
+use super::is_lts;
 use super::newest_bed::{Bed, SHOP, WITHIN};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::Publication;
@@ -124,7 +124,7 @@ async fn a_backfill_gives_what_the_view_gives() {
     bed.assert_refused_only(&[]);
 }
 
-/// No row can go from one engine to the other. So each has the rows of its own shard, and `cluster()` sends them to itself.
+/// Each shard has the rows of the other. On 26.3 no row can leave its engine, so there each has its own, and `cluster()` sends them to itself.
 // proves: Y-14
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rebalance_keeps_every_block_of_both_insert_threads() {
@@ -141,7 +141,8 @@ async fn a_rebalance_keeps_every_block_of_both_insert_threads() {
     )
     .await;
     for shard in 0..2 {
-        bed.env.cluster.sql(shard, &format!("INSERT INTO shop.events {}", rows(shard))).await.unwrap();
+        let first = rows(if is_lts() { shard } else { 1 - shard });
+        bed.env.cluster.sql(shard, &format!("INSERT INTO shop.events {first}")).await.unwrap();
     }
     let uuid = "SELECT uuid FROM system.tables WHERE database = 'shop' AND name = 'events'";
     let before = bed.sql(uuid).await;
@@ -200,11 +201,13 @@ async fn assert_blocked_at_the_start(bed: &Bed, target: &str, fields: &Value, wo
     bed.env.control_plane.wait_gone(Kind::Rebuild, SHOP, target, WITHIN).await.unwrap();
 }
 
-/// The engine has `query_cache.max_size_in_bytes = 0`, with which 26.11 lets every function into a cached query.
+/// With `query_cache.max_size_in_bytes = 0`, 26.11 lets every function into a cached query.
 // proves: Y-1
 #[tokio::test(flavor = "multi_thread")]
 async fn expressions_that_are_not_deterministic_are_refused_without_a_query_cache() {
     let bed = Bed::start("expressions", &["--backfill"]).await;
+    let no_cache = "<query_cache><max_size_in_bytes>0</max_size_in_bytes></query_cache>";
+    bed.env.cluster.members[0].configure(no_cache).await.unwrap();
     bed.run_all(&[
         "CREATE TABLE shop.events ENGINE = MergeTree ORDER BY id AS SELECT number AS id FROM numbers(10)",
         "CREATE TABLE shop.events__pub_new (id UInt64, added UInt64) ENGINE = MergeTree ORDER BY id",

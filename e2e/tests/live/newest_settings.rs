@@ -1,8 +1,6 @@
 //! Holds our list of the settings that change what a definition means against the changes that the newest engine knows of.
 
-use super::in_process;
-use publication_e2e::keeper_server::KeeperServer;
-use publication_e2e::workdir::WorkDir;
+use super::Live;
 use publication_protocol::admission::preflight::server_settings::former_value;
 
 /// A setting with one of these words in its name is about speed, limits, permissions, formats or other systems.
@@ -54,10 +52,8 @@ const CHANGES: &str = "SELECT change.1 AS name, argMin(change.2, release) \
 // proves: B-4
 #[tokio::test(flavor = "multi_thread")]
 async fn each_changed_default_is_compared_or_known_to_be_harmless() {
-    let work = WorkDir::new("ch-26-settings").unwrap();
-    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
-    let (_engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
-    let changes = cluster.rows(0, CHANGES).await.unwrap();
+    let live = Live::engine("ch-26-settings").await;
+    let changes = live.cluster.rows(0, CHANGES).await.unwrap();
     assert!(changes.iter().any(|row| row[0] == "geotoh3_argument_order"), "{changes:?}");
     let mut undecided = Vec::new();
     for row in &changes {

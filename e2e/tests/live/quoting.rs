@@ -1,6 +1,5 @@
 //! Names as an author may choose them, quoted by us and read by the engines' own parsers.
 
-use super::in_process;
 use publication_e2e::cluster::{ClickHouseCluster, Lane};
 use publication_e2e::keeper_server::KeeperServer;
 use publication_e2e::paths;
@@ -153,10 +152,7 @@ async fn agree(name: &str, cluster: &ClickHouseCluster) {
 // proves: K01, D-3
 #[tokio::test(flavor = "multi_thread")]
 async fn names_on_the_newest_engine() {
-    let work = WorkDir::new("quoting-26-9").unwrap();
-    let zookeeper = KeeperServer::start(&work.subdir("keeper").unwrap()).await.unwrap();
-    let (_engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
-    agree("quoting-26-9", &cluster).await;
+    on_a_server("quoting-26-9", Lane::engine().unwrap()).await;
 }
 
 // proves: K01, D-3

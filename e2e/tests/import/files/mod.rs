@@ -1,7 +1,7 @@
 //! Plays the case files in `e2e/imports/`. A file's path is its name.
 //!
 //! ```yaml
-//! source: Replicas       # The default is Server, a 24.8 without Keeper.
+//! source: Replicas       # The default is Server, a 24.8 without Keeper. Engine is 26.12, here and as a layout.
 //! layout: Shards         # The new cluster. The default has as many shards as the source, of two replicas each.
 //! database: Replicated   # The default is Atomic, or the value of IMPORT_DATABASE.
 //! steps:
@@ -98,6 +98,8 @@ impl File {
         let chosen = std::env::var("IMPORT_DATABASE").ok();
         let chosen =
             chosen.map(|it| serde_yaml::from_str(&it).expect("IMPORT_DATABASE is Atomic or Replicated"));
+        // The engine cannot create a Replicated database.
+        let chosen = chosen.filter(|_| content.layout != Some(Layout::Engine));
         let database = content.database.or(chosen).unwrap_or_default();
         let shape = Shape::new(content.source, database);
         Self { name, shape: Shape { layout: content.layout.unwrap_or(shape.layout), ..shape }, text }
