@@ -23,7 +23,7 @@ impl PlainAnswers {
         if needs_them { PLAIN_ANSWERS } else { &[] }
     }
 
-    /// Runs a read. If the server reports success without the rows, runs it once more with the settings.
+    /// Runs a read. If the answer has neither its rows nor a plain error, runs it once more with the settings.
     pub(super) async fn read<T, F>(
         &self,
         endpoint: &Endpoint,
@@ -46,6 +46,7 @@ impl PlainAnswers {
     }
 }
 
+/// Packets of text cannot hold RowBinary. The server says so with the status 400, and wraps that error in a packet too.
 fn lacks_rows(failure: ReadFailure) -> bool {
-    matches!(failure, ReadFailure::Malformed | ReadFailure::NoAnswer(Silence::NotClickHouse(200)))
+    matches!(failure, ReadFailure::Malformed | ReadFailure::NoAnswer(Silence::NotClickHouse(200 | 400)))
 }
