@@ -14,6 +14,7 @@ mod failures;
 mod health;
 mod keeper_queue;
 mod newest_bed;
+mod newest_deletions;
 mod newest_engine;
 mod newest_grants;
 mod newest_partitions;

@@ -1,7 +1,7 @@
 //! whether a partition of the live table was emptied, whose rows the candidate would bring back.
 //!
-//! Keeper remembers a deletion from a replicated table. In any other table, one that empties a partition leaves no part behind, so only
-//! `system.part_log` shows it.
+//! Keeper remembers a deletion from a replicated table. In any other table, one that empties a partition leaves no part behind in the end, so only
+//! `system.part_log` shows it. Until then the partition has outdated parts.
 
 use super::read_failures;
 use super::writes::is_replaced;
@@ -27,6 +27,8 @@ pub(crate) struct Place<'a> {
 #[derive(Debug)]
 pub(crate) struct Filled<'a> {
     pub(crate) live: BTreeSet<Place<'a>>,
+    /// Where the live table has outdated parts with rows. This was read before the logs, so a part that is removed meanwhile is in either.
+    pub(crate) outdated: BTreeSet<Place<'a>>,
     pub(crate) candidate: BTreeSet<Place<'a>>,
     /// Empty for a whole table.
     pub(crate) replaced: &'a [String],
@@ -67,7 +69,8 @@ pub struct PartLog {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
 pub struct LoggedPartition {
     pub id: String,
-    /// Since the candidate was created, a statement or a mutation has made a part. A DROP or a TRUNCATE makes an empty one.
+    /// Since the candidate was created, a statement or a mutation has made a part. A DROP or a TRUNCATE makes an empty one,
+    /// and a logged MOVE or REPLACE counts as if it did.
     pub was_written: bool,
     /// Since then, the server has removed a part from its disk.
     pub has_lost_a_part: bool,
@@ -75,24 +78,35 @@ pub struct LoggedPartition {
     pub ends_with_an_empty_part: bool,
 }
 
-impl LoggedPartition {
-    /// A MOVE or a REPLACE only removes parts. So does the cleanup after a TTL or an earlier deletion, but an empty part precedes that.
-    fn was_emptied(&self) -> bool {
-        self.was_written || (self.has_lost_a_part && !self.ends_with_an_empty_part)
+impl PartLog {
+    /// The partitions that have lost rows since the candidate was created, or may have.
+    ///
+    /// Of a MOVE or a REPLACE that the query log lacks, only the removal of its parts shows, and that may be yet to come.
+    /// The cleanup after a TTL or an earlier deletion removes parts too, but an empty part precedes that.
+    fn shrunk<'a>(&'a self, filled: &'a Filled<'_>) -> impl Iterator<Item = &'a str> {
+        let logged = |holds: fn(&LoggedPartition) -> bool| {
+            self.partitions
+                .iter()
+                .filter(move |partition| holds(partition))
+                .map(|partition| partition.id.as_str())
+        };
+        let outdated = filled.outdated.iter().filter(|place| place.server == self.server);
+        let removed =
+            logged(|partition| partition.has_lost_a_part).chain(outdated.map(|place| place.partition));
+        let explained = BTreeSet::from_iter(logged(|partition| partition.ends_with_an_empty_part));
+        logged(|partition| partition.was_written).chain(removed.filter(move |id| !explained.contains(id)))
     }
 }
 
 /// Every emptied partition counts, because a whole candidate may have those rows under another partition key or on another shard.
 pub(crate) fn judge(names: &Names, filled: &Filled<'_>, answer: &Deletions) -> Result<(), Finding> {
     let Names { target, candidate, .. } = names;
-    for PartLog { server, partitions } in &answer.logs {
-        let is_empty = |it: &&LoggedPartition| {
-            is_replaced(&it.id, filled.replaced)
-                && !filled.live.contains(&Place { server, partition: &it.id })
+    for log in &answer.logs {
+        let is_empty = |partition: &&str| {
+            is_replaced(partition, filled.replaced)
+                && !filled.live.contains(&Place { server: &log.server, partition })
         };
-        if let Some(LoggedPartition { id, .. }) =
-            partitions.iter().filter(is_empty).find(|it| it.was_emptied())
-        {
+        if let Some(id) = log.shrunk(filled).find(is_empty) {
             let message = format!(
                 "target: partition {id} of {target} was emptied after {candidate} was created, and the candidate could bring its rows back"
             );

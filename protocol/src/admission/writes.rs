@@ -12,7 +12,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::rule::Rule;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 const STOP_WRITERS: &str = "To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and build a new candidate. To drop what they have written so far, create a new publication with discardWrites: true (--discard-writes).";
 const UNDO: &str = "To keep those rows, run `rebuild --undo`. To go back without them, create a new rollback with discardWrites: true (--hide-new-rows).";
@@ -43,6 +43,8 @@ pub struct LastWrite {
     pub part_block: i64,
     /// An active part has rows.
     pub has_rows: bool,
+    /// A part with rows is no longer active, and the server has yet to remove it.
+    pub has_outdated_rows: bool,
     pub numbering: Numbering,
 }
 
@@ -290,19 +292,18 @@ pub(crate) fn maybe_deleted<'a>(
     if old.is_empty() || answer.tables.iter().all(|it| it.transaction.is_some()) {
         return None;
     }
-    let places = |tables: &[&GenerationIdentity]| {
-        let counts = |it: &&LastWrite| {
-            it.has_rows && is_among(&it.uuid, tables) && is_replaced(&it.partition, replaced)
-        };
-        BTreeSet::from_iter(
-            answer
-                .writes
-                .iter()
-                .filter(counts)
-                .map(|it| Place { server: &it.server, partition: &it.partition }),
-        )
+    let places = |tables: &[&GenerationIdentity], counts: fn(&LastWrite) -> bool| {
+        let writes = answer.writes.iter().filter(|write| {
+            counts(write) && is_among(&write.uuid, tables) && is_replaced(&write.partition, replaced)
+        });
+        writes.map(|write| Place { server: &write.server, partition: &write.partition }).collect()
     };
-    let filled = Filled { live: places(&old), candidate: places(&new), replaced };
+    let filled = Filled {
+        live: places(&old, |write| write.has_rows),
+        outdated: places(&old, |write| write.has_outdated_rows),
+        candidate: places(&new, |write| write.has_rows),
+        replaced,
+    };
     let is_lacking = filled.lacking().next().is_some();
     is_lacking.then_some(filled)
 }

@@ -19,6 +19,7 @@ struct Partition {
     oldest_active_seconds: Option<i64>,
     part_block: i64,
     has_rows: bool,
+    has_outdated_rows: bool,
 }
 
 /// The last unfinished mutation of a partition.
@@ -111,6 +112,7 @@ impl Table<'_> {
             seconds: parts.get(id).map_or(0, |it| it.seconds),
             part_block: parts.get(id).map_or(-1, |it| it.part_block),
             has_rows: parts.get(id).is_some_and(|it| it.has_rows),
+            has_outdated_rows: parts.get(id).is_some_and(|part| part.has_outdated_rows),
             numbering,
         };
         transactions.into_iter().map(write).filter(|it| it.transaction.is_some() || it.block >= 0).collect()

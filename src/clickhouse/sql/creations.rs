@@ -28,7 +28,8 @@ pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 5
         format!("SELECT table, zookeeper_path, zookeeper_name, replica_name FROM system.replicas WHERE {own}"),
         format!(
             "SELECT table, partition_id, max({BLOCK}), argMax({MODIFIED}, ({BLOCK}, -{MODIFIED})), minIfOrNull({MODIFIED}, active), \
-             max(max_block_number), toBool(countIf(active AND rows > 0) > 0) \
+             max(max_block_number), toBool(countIf(active AND rows > 0) > 0), \
+             toBool(countIf(NOT active AND rows > 0 AND NOT startsWith(partition_id, 'patch-')) > 0) \
              FROM system.parts WHERE {own} GROUP BY table, partition_id"
         ),
         format!(

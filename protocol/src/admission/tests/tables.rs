@@ -36,6 +36,7 @@ fn written(table: u32, transaction: i64) -> LastWrite {
         seconds: 100,
         part_block: 1,
         has_rows: true,
+        has_outdated_rows: false,
         numbering: Numbering::Transactions { since: 0 },
     }
 }
@@ -249,9 +250,25 @@ fn a_deletion_counts_if_it_has_emptied_a_partition_of_the_candidate() {
     ] {
         let logs = vec![PartLog { server: server.into(), partitions: vec![partition] }];
         let candidate = [deletions::Place { server: "a", partition: "7" }].into();
-        let filled = Filled { live: [].into(), candidate, replaced: &["7".to_owned()] };
+        let filled = Filled { live: [].into(), outdated: [].into(), candidate, replaced: &["7".to_owned()] };
         let judged = deletions::judge(&names(), &filled, &Deletions { logs, failures: Vec::new() });
         assert_eq!(judged.err().map(|it| it.code), code, "{what}");
+    }
+}
+
+// proves: X-6
+#[test]
+fn outdated_parts_count_before_the_log_has_their_removal() {
+    let tables = Vec::from([OLD, NEW].map(|table| Creation { transaction: None, ..created(table, 1, 0) }));
+    let moved = LastWrite { has_rows: false, has_outdated_rows: true, ..written(OLD, 1) };
+    let answer = Creations { tables, writes: vec![moved, written(NEW, 3)], failures: Vec::new() };
+    let filled = maybe_deleted(&replacing(OLD, NEW), &answer, &[]).unwrap();
+    let earlier =
+        LoggedPartition { id: "all".into(), ends_with_an_empty_part: true, ..LoggedPartition::default() };
+    for (partitions, code) in [(Vec::new(), Some(ErrorCode::Superseded)), (vec![earlier], None)] {
+        let logs = vec![PartLog { server: String::new(), partitions }];
+        let judged = deletions::judge(&names(), &filled, &Deletions { logs, failures: Vec::new() });
+        assert_eq!(judged.err().map(|finding| finding.code), code);
     }
 }
 

@@ -50,6 +50,9 @@ pub(in crate::clickhouse) fn logs_queries(since_ms: u64) -> Inner {
 ///
 /// The server removes a part minutes after it was emptied, so the second read begins earlier. Within the second in which the candidate
 /// was created, the query log tells which came first. If it has no such CREATE, the whole second counts.
+///
+/// A MOVE or a REPLACE logs no empty part. So the parts that an ALTER of the target has made in another table stand for one, and so
+/// does each partition that such a statement replaces by its id. The parts of a REPLACE follow its start.
 pub(in crate::clickhouse) fn deletions(ask: &DeletionsAsk) -> [Inner; 2] {
     const HOUR_MS: u64 = 3_600_000;
     let (names, since_ms) = (&ask.names, ask.since_seconds.cast_unsigned() * 1_000);
@@ -68,18 +71,35 @@ pub(in crate::clickhouse) fn deletions(ask: &DeletionsAsk) -> [Inner; 2] {
         ask.since_seconds,
         mentions(&names.candidate)
     );
+    let name = literal(r"(?i)^\s*ALTER\s+TABLE\s+(\S+)");
+    let altered = format!("replaceRegexpAll(extract({HEAD}, {name}), '[`\"]', '')");
+    let alters = format!(
+        "system.query_log WHERE {since_earlier} AND type = 'QueryFinish' AND query_kind = 'Alter' AND {} \
+         AND has([{}, if(current_database = {}, {}, '.')], {altered})",
+        mentions(&names.target),
+        literal(&format!("{}.{}", names.database, names.target)),
+        literal(&names.database),
+        literal(&names.target),
+    );
+    let is_later = format!(
+        "event_time >= toDateTime({}) AND event_time_microseconds >= ({created}) AS is_later",
+        ask.since_seconds
+    );
+    let replaced = literal(r"(?i)\bREPLACE\s+PARTITION\s+ID\s+'([^']+)'");
     [
         format!(
             "SELECT part_name FROM system.part_log WHERE {since_earlier} AND {of_candidate} \
              AND event_type IN ('NewPart', 'DownloadPart') AND 'part_log' NOT IN ({filtered}) LIMIT 1"
         ),
         format!(
-            "SELECT partition_id, toBool(max(is_later AND event_type IN ('NewPart', 'MutatePart'))), toBool(max(is_later AND event_type = 'RemovePart')), \
-             toBool(argMaxIf(rows = 0, event_time_microseconds, event_type IN ('NewPart', 'MutatePart', 'MergeParts'))) \
-             FROM (SELECT partition_id, event_type, event_time_microseconds, rows, \
-             event_time >= toDateTime({}) AND event_time_microseconds >= ({created}) AS is_later \
-             FROM system.part_log WHERE {since_earlier} AND {of_target}) GROUP BY partition_id",
-            ask.since_seconds
+            "SELECT id, toBool(max(is_later AND event IN ('NewPart', 'MutatePart'))), \
+             toBool(max(is_later AND event = 'RemovePart' AND NOT startsWith(id, 'patch-'))), \
+             toBool(argMaxIf(is_empty, at, event IN ('NewPart', 'MutatePart', 'MergeParts'))) \
+             FROM (SELECT partition_id AS id, toString(event_type) AS event, event_time_microseconds AS at, \
+             rows = 0 OR NOT ({of_target}) AS is_empty, {is_later} FROM system.part_log WHERE {since_earlier} \
+             AND ({of_target} OR error = 0 AND event_type = 'NewPart' AND query_id IN (SELECT query_id FROM {alters})) \
+             UNION ALL SELECT arrayJoin(extractAll(query, {replaced})), 'NewPart', query_start_time_microseconds, 1, {is_later} FROM {alters}) \
+             GROUP BY id"
         ),
     ]
     .map(Inner)
