@@ -8,6 +8,8 @@ use super::quoting::literal;
 pub(crate) const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
 /// From 26.11 an engine that merges rows needs this table setting for a vector index, which an older table lacks.
 pub(crate) const MERGED_VECTORS: &str = "allow_vector_similarity_index_in_specialized_merge_tree";
+/// All that [`Engine::settings_for_a_copy`] can give. They allow a definition, and change no row.
+pub const SETTINGS_FOR_COPIES: [&str; 2] = [LOOSE_DIMENSIONS, MERGED_VECTORS];
 
 /// With `{uuid}`, the table can be renamed and each copy has a path of its own.
 const REPLICATION: [&str; 2] = ["'/clickhouse/tables/{uuid}/{shard}'", "'{replica}'"];

@@ -22,7 +22,7 @@ pub struct Refreshable {
     /// Otherwise each refresh replaces the whole table.
     pub appends: bool,
     /// With `APPEND INCREMENTAL`, it reads only the blocks whose numbers are higher than those that it has read before.
-    pub(crate) is_incremental: bool,
+    pub is_incremental: bool,
     /// There is none if the view has an inner table.
     pub to: Option<TableName>,
     has_all_replicas: bool,

@@ -110,7 +110,7 @@ impl Shape {
     }
 
     /// Each value is SQL.
-    pub(crate) fn settings(&self) -> BTreeMap<String, String> {
+    pub fn settings(&self) -> BTreeMap<String, String> {
         settings(&format!("SETTINGS {}", self.get("SETTINGS")))
     }
 

@@ -164,7 +164,12 @@ fn meaning(object: &Object) -> String {
     if !object.engine.is_view() {
         return object.create_table_query.clone();
     }
-    let refresh = object.refreshable().map_or("plain", |it| if it.appends { "appends" } else { "replaces" });
+    let refresh = match object.refreshable() {
+        None => "plain",
+        Some(refresh) if refresh.is_incremental => "increments",
+        Some(refresh) if refresh.appends => "appends",
+        Some(_) => "replaces",
+    };
     let head = match object.leads_to() {
         Some((to, _)) => {
             format!("MATERIALIZED VIEW {refresh} TO {}.{}", identifier(&to.database), identifier(&to.table))

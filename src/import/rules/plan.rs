@@ -132,6 +132,7 @@ impl<'a> Schema<'a> {
             }));
         }
         planner.plan.refusals.extend(self.surplus_views(scope));
+        planner.plan.refusals.extend(self.incremental_readers(&planner.publications));
         for object in ordered {
             if let Err(why) = planner.add(object) {
                 planner.plan.refusals.push(format!("{} {why}", object.name));
@@ -240,6 +241,7 @@ impl<'a> Planner<'a> {
             ));
             return Ok(());
         }
+        schema.check_position(object, self.scope)?;
         match kind {
             Kind::Stored | Kind::Copied if object.is_detached => Err(format!(
                 "is detached on the source, so its rows cannot be read. Run ATTACH TABLE there, or pass --skip {name}"
@@ -336,7 +338,13 @@ impl<'a> Planner<'a> {
             (Some(other), ..) => (format!("needs {other}, which is not created before the copy"), other),
             (_, Some(obstacle), _) => (format!("is not created, because {obstacle}"), name.as_str()),
             (_, _, None) => ("has a clause that this version does not know".to_owned(), name.as_str()),
-            (None, None, Some(definition)) => return Ok(definition),
+            (None, None, Some(definition)) => match self.schema.table_settings.unknown(&definition) {
+                Some(setting) => (
+                    format!("has the setting {setting}, which the new cluster's version lacks"),
+                    name.as_str(),
+                ),
+                None => return Ok(definition),
+            },
         };
         Err(format!("{why}. Create {first} on the new cluster yourself, or pass --skip {name}"))
     }

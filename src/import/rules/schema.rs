@@ -4,6 +4,7 @@ use super::address::Address;
 use super::fit::Columns;
 use super::mention::{moved, on_cluster};
 use super::object::{Object, Surroundings};
+use super::table_settings::TableSettings;
 use crate::diff::split;
 use publication_protocol::rebuild::candidate::redesign::deduplication::{PLAIN_WINDOW, ServerWindows};
 use publication_protocol::sql::engine::Engine;
@@ -23,6 +24,7 @@ pub(in crate::import) struct Schema<'a> {
     pub surroundings: Surroundings,
     /// These are the source's defaults.
     pub windows: ServerWindows,
+    pub table_settings: TableSettings,
     pub old_database: &'a str,
     pub database: &'a str,
     /// The new database has these objects.
@@ -72,6 +74,7 @@ impl Schema<'_> {
         } else if shape.is_replicated && !replicates {
             shape.unreplicate(&self.windows);
         }
+        self.table_settings.adapt(&mut shape, table);
         let beside = if self.unsharded.contains(&table.name) { OVER_ALL_SHARDS } else { "MergeTree" };
         Some(shape.sql_beside(&Engine::parse(beside), self.in_replicated_database))
     }

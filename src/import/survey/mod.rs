@@ -26,6 +26,7 @@ use super::table::Table;
 use super::{Import, Result, each, quiet};
 use crate::author::Error::Refused;
 use crate::diff::Readable;
+use publication_protocol::admission::preflight::server_settings::Difference;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::secrets::Masked;
 use publication_protocol::types::identity::Names;
@@ -135,6 +136,7 @@ impl Import<'_> {
                 own_clusters: clusters::own(&source.endpoint, objects).await?,
             },
             windows: source.endpoint.windows().await?,
+            table_settings: settings::of_tables(&source.endpoint, &destination.endpoint).await?,
             old_database: &source.endpoint.database,
             database: &destination.endpoint.database,
             present,
@@ -151,13 +153,15 @@ impl Import<'_> {
         })
     }
 
-    /// Looks for functions that behave otherwise on the new cluster, and for rows that only the source hides.
+    /// Looks for functions and inserts that behave otherwise on the new cluster, and for rows that only the source hides.
     async fn check_meanings(&self, schema: &Schema<'_>, plan: &Plan<'_>, report: &mut Report) -> Result<()> {
         let (source, new) = (&self.shared.source.endpoint, &self.shared.destination.endpoint);
         let is_moved =
             |it: &&Object| self.scope.includes(it) || plan.by_hand.iter().any(|left| left.name == it.name);
         let mut moved = Vec::from_iter(schema.objects.iter().filter(is_moved));
-        report.errors.extend(schema.other_meanings(&moved, &settings::differences(source, new).await?));
+        let settings = settings::of_servers(source, new).await?;
+        report.errors.extend(schema.other_meanings(&moved, &Difference::all(&settings.all())));
+        report.errors.extend(schema.other_repeats(&plan.copied, &settings, &self.accepted));
         moved.extend(plan.copied.iter().map(|it| it.store(schema.objects)));
         let is_accepted = self.accepted.contains(&Risk::ExposedRows);
         let messages = if is_accepted { &mut report.warnings } else { &mut report.errors };

@@ -1,14 +1,15 @@
-//! Reads, on both ends, the settings that decide what a definition means.
+//! Reads, on both ends, the settings that decide what a definition means, whether it is accepted, and which inserts are dropped.
 
-use crate::author::Error::Unavailable;
+use crate::author::Error::{Refused, Unavailable};
 use crate::author::{SERVER, on_each_replica};
 use crate::import::Result;
 use crate::import::endpoint::Endpoint;
-use publication_protocol::admission::preflight::server_settings::{
-    Difference, SESSION_ZONE, Settings, of_profiles,
-};
+use crate::import::rules::repeats::{Profiles, SETTINGS};
+use crate::import::rules::table_settings::TableSettings;
+use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, Settings, of_profiles};
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
+use std::collections::BTreeSet;
 
 /// It gives many settings the values of an older version.
 const COMPATIBILITY: &str = "compatibility";
@@ -22,9 +23,21 @@ struct Setting {
     can_be_reset: bool,
 }
 
-/// Compares the source, which comes first, with each new server.
-pub(super) async fn differences(source: &Endpoint, new: &Endpoint) -> Result<Vec<Difference>> {
-    let names = Vec::from_iter(of_profiles().chain([SESSION_ZONE, COMPATIBILITY]));
+/// Knows none if the login may not read those of the new server.
+pub(super) async fn of_tables(source: &Endpoint, new: &Endpoint) -> Result<TableSettings> {
+    const NAMES: &str = "SELECT name FROM system.merge_tree_settings";
+    let known = match new.names(NAMES).await {
+        Err(Refused(_)) => return Ok(TableSettings::default()),
+        known => known?,
+    };
+    // No server lists the former name of a setting, which it still accepts. So it knows all those of an older source.
+    let newer =
+        if source.version > new.version { &source.names(NAMES).await? - &known } else { BTreeSet::new() };
+    Ok(TableSettings { known, newer })
+}
+
+pub(super) async fn of_servers<'a>(source: &Endpoint, new: &'a Endpoint) -> Result<Profiles<'a>> {
+    let names = Vec::from_iter(of_profiles().chain([SESSION_ZONE, COMPATIBILITY]).chain(SETTINGS));
     let select = format!(
         "SELECT toString({SERVER}) AS server, name, if(name = '{SESSION_ZONE}', timezone(), value) AS value, \
          toBool(changed AND NOT readonly) AS can_be_reset FROM system.settings WHERE name IN ({})",
@@ -52,10 +65,10 @@ pub(super) async fn differences(source: &Endpoint, new: &Endpoint) -> Result<Vec
             Unavailable("a server has not given its settings. Run the command again".to_owned())
         })
     };
-    let mut servers = vec![("the source", of(&old, source.server().id)?)];
+    let mut servers = Vec::new();
     for server in &new.all.servers {
         let rows = if server.id == new.server().id { &own } else { &others };
         servers.push((server.address.as_str(), of(rows, server.id)?));
     }
-    Ok(Difference::all(&Vec::from_iter(servers.iter().map(|(server, settings)| (*server, settings)))))
+    Ok(Profiles { source: of(&old, source.server().id)?, new: servers })
 }

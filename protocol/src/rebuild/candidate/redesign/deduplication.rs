@@ -113,7 +113,7 @@ impl Windows {
     }
 
     /// Whether the table drops an insert that equals a recent one.
-    pub(crate) fn drops_repeats(&self, server: &ServerWindows) -> bool {
+    pub fn drops_repeats(&self, server: &ServerWindows) -> bool {
         [WINDOW, ASYNC_WINDOW].into_iter().any(|window| self.is_on(window, server))
     }
 
