@@ -24,7 +24,7 @@ pub enum Lane {
     V24_8,
     /// The newest in-process engine, behind `tools/in_process.py`. It has only plain tables.
     Engine26_12,
-    /// The same for the LTS line. It has no native port, and writes no query log.
+    /// The same for the LTS line. It has no native port, and writes no query or part log.
     Engine26_3,
 }
 

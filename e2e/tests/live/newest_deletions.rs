@@ -1,4 +1,5 @@
 //! Deletions from a plain table on the in-process 26.x engine, which removes the parts of a MOVE or a REPLACE only minutes later.
+//! That of 26.3 writes no part log, so there the operator cannot tell.
 
 use super::is_lts;
 use super::newest_bed::{Bed, SHOP};
@@ -8,6 +9,8 @@ const TABLE: &str = "(id UInt64) ENGINE = MergeTree PARTITION BY intDiv(id, 10) 
                      SETTINGS cleanup_delay_period = 3600, max_cleanup_delay_period = 3600";
 const DROP: &str = "DROP PARTITION 1";
 const MOVE: &str = "MOVE PARTITION 1 TO TABLE shop.archive";
+const REPLACE: &str =
+    "REPLACE PARTITION ID '1' FROM shop.nothing SETTINGS allow_replace_partition_from_empty_source = 1";
 const UNLOGGED_MOVE: &str = "MOVE PARTITION 1 TO TABLE shop.archive SETTINGS log_queries = 0";
 
 /// A live table with the ids 10 and 20.
@@ -55,29 +58,34 @@ impl<'a> Case<'a> {
         let ended = self.bed.apply_until(publication, outcome).await;
         let has_row = self.bed.sql(&format!("SELECT count() FROM shop.{} WHERE id = 10", self.target)).await;
         let found = (ended["status"]["error"]["code"].as_str(), has_row.as_str());
-        assert_eq!(
-            found,
-            if outcome == "Failed" { (Some("SUPERSEDED"), "0") } else { (None, "1") },
-            "{}",
-            self.target
-        );
+        let wanted = match outcome {
+            "Failed" => (Some("SUPERSEDED"), "0"),
+            "Blocked" => (Some("CAPABILITY_MISSING"), "0"),
+            _ => (None, "1"),
+        };
+        assert_eq!(found, wanted, "{}", self.target);
     }
 }
 
-async fn start(name: &str) -> (Bed, String) {
+async fn start(name: &str) -> Bed {
     let bed = Bed::start(name, &["--partitions"]).await;
     for table in ["archive", "nothing"] {
         bed.sql(&format!("CREATE TABLE shop.{table} {TABLE}")).await;
     }
-    let allowed = if is_lts() { "" } else { " SETTINGS allow_replace_partition_from_empty_source = 1" };
-    (bed, format!("REPLACE PARTITION ID '1' FROM shop.nothing{allowed}"))
+    bed
 }
 
 // proves: X-6
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_that_is_emptied_during_the_load_stays_empty() {
-    let (bed, replace) = start("emptied").await;
-    let cases = [(MOVE, "pub"), (MOVE, "part"), (UNLOGGED_MOVE, "pub"), (DROP, "pub"), (&replace, "pub")];
+    let bed = start("emptied").await;
+    if is_lts() {
+        let case = Case::new(&bed, 0, "pub").await;
+        case.load().await;
+        case.alter(MOVE).await;
+        return case.publish("Blocked").await;
+    }
+    let cases = [(MOVE, "pub"), (MOVE, "part"), (UNLOGGED_MOVE, "pub"), (DROP, "pub"), (REPLACE, "pub")];
     for (number, (command, kind)) in cases.into_iter().enumerate() {
         let case = Case::new(&bed, number, kind).await;
         case.load().await;
@@ -96,15 +104,16 @@ async fn a_partition_that_is_emptied_during_the_load_stays_empty() {
 // proves: X-6
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_that_was_emptied_before_the_load_is_filled() {
-    let (bed, replace) = start("refilled").await;
-    let cases = [(DROP, false), (MOVE, false), (MOVE, true), (&replace, false), (&replace, true)];
-    // Only the query log tells when a partition was moved or replaced, and the engine of 26.3 writes none.
-    let cases = if is_lts() { &cases[..1] } else { &cases };
-    for (number, (command, is_cleaned_up)) in cases.iter().enumerate() {
+    if is_lts() {
+        return;
+    }
+    let bed = start("refilled").await;
+    let cases = [(DROP, false), (MOVE, false), (MOVE, true), (REPLACE, false), (REPLACE, true)];
+    for (number, (command, is_cleaned_up)) in cases.into_iter().enumerate() {
         let case = Case::new(&bed, number, "pub").await;
         case.alter(command).await;
         case.load().await;
-        if *is_cleaned_up {
+        if is_cleaned_up {
             case.clean_up().await;
         }
         case.publish("Succeeded").await;

@@ -1,6 +1,7 @@
 //! The operator and its commands on the in-process 26.x engine, as a cluster of one server with plain MergeTree tables.
 //! To cover another statement, add a step that sends it: the last step fails on any statement that the engine refused.
 
+use super::is_lts;
 use super::newest_bed::{Bed, SHOP, WITHIN};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition, set};
@@ -20,7 +21,9 @@ const PARENTHESISED: &str = "(id UInt64, day UInt8, next UInt64 DEFAULT (id + 1)
 
 #[tokio::test(flavor = "multi_thread")]
 async fn publishes_on_the_newest_engine() {
-    let bed = Bed::start_with("operator", 1, &json!({"recovery": "Automatic"}), &["--partitions"]).await;
+    // The engine of 26.3 writes no part log, without which a candidate may not have a new partition (X-6).
+    let spec = json!({"recovery": "Automatic", "targetWrites": if is_lts() { "Allow" } else { "Refuse" }});
+    let bed = Bed::start_with("operator", 1, &spec, &["--partitions"]).await;
     let url = bed.env.proxies[0].url();
     let said = bed.run(&["init", "--url", &url, "--clickhouse-cluster", "main"]).await.1;
     assert!(said.contains("1 server in 1 shard") && said.contains("name: \"shop\""), "{said}");
@@ -29,7 +32,9 @@ async fn publishes_on_the_newest_engine() {
     a_set_with_a_reference(&bed).await;
     a_repair(&bed).await;
     a_query(&bed).await;
-    an_incremental_view(&bed).await;
+    if !is_lts() {
+        an_incremental_view(&bed).await;
+    }
     lazy_tables_are_refused(&bed).await;
     bed.sql(FOR_THE_SELF_TEST).await;
     bed.command(&["doctor", "--self-test", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await;
