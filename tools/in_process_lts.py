@@ -18,6 +18,13 @@ import chdb
 
 NOT_SETTINGS = {"database", "default_format", "query_id", "run_query_in_background", "wait_end_of_query"}
 FORM_FIELD = re.compile(r'name="(\w+)"\r\n\r\n(.*?)\r\n--', re.DOTALL)
+# A publication of partitions waits for the cleanup of the replaced parts, which this version otherwise delays by 30 to 300 s.
+CLEANUP = """<clickhouse><merge_tree>
+    <cleanup_delay_period>1</cleanup_delay_period>
+    <max_cleanup_delay_period>1</max_cleanup_delay_period>
+    <cleanup_delay_period_random_add>0</cleanup_delay_period_random_add>
+</merge_tree></clickhouse>
+"""
 
 
 def connect() -> closing[chdb.state.sqlitelike.Connection]:
@@ -30,6 +37,7 @@ def users() -> list[ElementTree.Element]:
 
 def imitate(first: list[str], port_pipe: int, stop_pipe: int) -> None:
     """Runs the first statements, writes its HTTP port to one pipe, and serves until the other is closed."""
+    Path("config.d/cleanup.xml").write_text(CLEANUP, encoding="utf-8")
     roles_file = Path("users.d/roles.xml")
     roles_file.unlink(missing_ok=True)
     roles = {user.tag: ElementTree.tostring(user[-1], encoding="unicode") for user in users()}
