@@ -58,7 +58,7 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
     let catalog = ReplicaCatalog::new(connection);
     let ports =
         Ports { control: &control, catalog: &catalog, ddl: &ddl, owners: &world, environment: &world };
-    let mut terms = Terms::default();
+    let mut terms = Terms::unguarded();
     terms.partitions.list = ["1", "2", "3"].map(String::from).into();
     terms.partitions.may_be_empty = vec!["3".into()];
     terms.retention = Retention::asked(Some(3_600), None);

@@ -34,6 +34,7 @@ fn write(table: u64, transaction: Option<i64>, block: i64, seconds: i64) -> Last
         seconds,
         part_block: block,
         has_rows: true,
+        has_outdated_rows: false,
         numbering: transaction.map_or(Numbering::Plain, |_| Numbering::Transactions { since: 0 }),
     }
 }
