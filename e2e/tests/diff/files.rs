@@ -31,10 +31,14 @@ impl File {
         Self { name: name.display().to_string(), text: std::fs::read_to_string(path).unwrap() }
     }
 
-    /// No engine has row policies, or can create a queue after its first restart. That of 26.3 has no real users either.
+    /// No engine has row policies, or can create a queue after its first restart. That of 26.3 has no profiles either.
+    /// The files that revoke a grant expect what 25.8 then hides.
     pub fn runs_on(&self, engine: Lane) -> bool {
-        let of_users: &[&str] = if engine == Lane::Engine26_3 { &["ALTER USER", "REVOKE"] } else { &[] };
-        !["ROW POLICY", "Kafka("].iter().chain(of_users).any(|statement| self.text.contains(statement))
+        let of_users: &[&str] = if engine == Lane::Engine26_3 { &["ALTER USER"] } else { &[] };
+        !["ROW POLICY", "Kafka(", "REVOKE"]
+            .iter()
+            .chain(of_users)
+            .any(|statement| self.text.contains(statement))
     }
 
     pub async fn play(&self, db: &Database) -> Result<()> {
