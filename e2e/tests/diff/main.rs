@@ -44,7 +44,6 @@ const ON_A_SERVER: &[(&str, Play)] = &[
     ("fault_after_a_progress_header", |db| faults::after_a_progress_header(db).boxed_local()),
     ("fault_of_a_proxy_that_drops_settings", |db| faults::dropped_settings(db).boxed_local()),
     ("fault_of_a_proxy_that_cuts_idle_connections", |db| faults::idle_connections(db).boxed_local()),
-    ("ctrl_c_ends_the_queries", |db| faults::ctrl_c(db).boxed_local()),
 ];
 
 struct Suite {
@@ -102,6 +101,10 @@ fn main() {
     }
     if engine != Some(Lane::Engine26_3) {
         trials.extend(ON_A_SERVER.iter().map(|(name, play)| suite.shared(name, *play)));
+    }
+    // The proxy before an engine does not pass on that a client has gone.
+    if engine.is_none() {
+        trials.push(suite.shared("ctrl_c_ends_the_queries", faults::ctrl_c));
     }
     if let Choice::Own(lane) = suite.choice
         && engine.is_none()
