@@ -1,5 +1,6 @@
 //! Tells from the parts of a partition whether its rows have changed. A merge is no change.
 
+use publication_protocol::observation::parts::patched_partition;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -83,7 +84,7 @@ pub(in crate::import) struct Marks(pub BTreeMap<String, Mark>);
 impl Marks {
     pub(in crate::import) fn add(&mut self, id: &str, mut parts: Vec<Part>, may_get_late_blocks: bool) {
         parts.sort_by_key(|it| it.first_block);
-        let patched = id.strip_prefix("patch-").and_then(|rest| Some(rest.split_once('-')?.1));
+        let patched = patched_partition(id);
         let mark = self.0.entry(patched.unwrap_or(id).to_owned()).or_default();
         let mark = if patched.is_some() { mark.patches.entry(id.to_owned()).or_default() } else { mark };
         (mark.parts, mark.may_get_late_blocks) = (parts, may_get_late_blocks);
