@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 const STOP_WRITERS: &str = "To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and build a new candidate. To drop what they have written so far, create a new publication with discardWrites: true (--discard-writes).";
 const UNDO: &str = "To keep those rows, run `rebuild --undo`. To go back without them, create a new rollback with discardWrites: true (--hide-new-rows).";
 const HIDE: &str = "To go back without those rows, create a new rollback with discardWrites: true (--hide-new-rows). They stay in the table that it retains.";
+const AWAIT_MUTATION: &str = "Wait until system.mutations shows it as done on every replica, or kill it, and then load a new candidate. If this one does not come from the rows of the live table, create a new publication with discardWrites: true (--discard-writes).";
 const TIE: &str = "A table without replication has times in whole seconds. Build a new candidate, and create it at least a second after the last write. If that write came first, set discardWrites: true (--discard-writes).";
 
 /// The last write to one partition, as one replica tells it. Merges and fetches are no writes.
@@ -45,7 +46,19 @@ pub struct LastWrite {
     pub has_rows: bool,
     /// A part with rows is no longer active, and the server has yet to remove it.
     pub has_outdated_rows: bool,
+    /// A mutation of the partition has not finished.
+    pub is_mutating: bool,
+    /// Keeper tells this if the table's last finished mutation covers the partition.
+    pub mutation_end: Option<MutationEnd>,
     pub numbering: Numbering,
+}
+
+/// When a replica finished a mutation. That can be hours after the mutation took its block number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct MutationEnd {
+    pub transaction: i64,
+    /// The transaction that added the replica. A new one notes the mutations that it copies as finished.
+    pub replica_since: i64,
 }
 
 /// What orders the writes to a table.
@@ -73,6 +86,13 @@ impl LastWrite {
 
     fn is_tie(&self, created: &Creation) -> bool {
         self.transaction.zip(created.transaction).is_none() && self.seconds == created.seconds
+    }
+
+    /// Whether a load that began at that time can have read rows which a mutation had yet to change.
+    fn was_mutating_after(&self, created: &Creation) -> bool {
+        let spans =
+            |(end, created): (MutationEnd, i64)| end.replica_since < created && created < end.transaction;
+        self.is_mutating || self.mutation_end.zip(created.transaction).is_some_and(spans)
     }
 
     fn follows(&self, created: &Creation) -> bool {
@@ -178,6 +198,12 @@ impl<'a> Writes<'a> {
                 return Err(cannot_tell(Rule::X6, candidate, &question));
             }
             ProtectedSince::Candidate => match self.later_writes(partitions).as_slice() {
+                [] if self.replaced(partitions).any(|write| write.was_mutating_after(self.created)) => (
+                    format!(
+                        "had an unfinished mutation when {candidate} was created, so the candidate may undo it"
+                    ),
+                    AWAIT_MUTATION,
+                ),
                 [] => return Ok(()),
                 later if later.iter().all(|write| write.is_tie(self.created)) => (
                     format!(
@@ -206,10 +232,12 @@ impl<'a> Writes<'a> {
         self.published.is_some_and(|load| load.rebuild == Some(rebuild))
     }
 
+    fn replaced(&self, partitions: &[String]) -> impl Iterator<Item = &LastWrite> {
+        self.live.iter().copied().filter(|write| is_replaced(written_partition(&write.partition), partitions))
+    }
+
     fn later_writes(&self, partitions: &[String]) -> Vec<&LastWrite> {
-        let replaced =
-            self.live.iter().filter(|write| is_replaced(written_partition(&write.partition), partitions));
-        replaced.copied().filter(|write| write.follows(self.created)).collect()
+        self.replaced(partitions).filter(|write| write.follows(self.created)).collect()
     }
 }
 
@@ -318,7 +346,9 @@ fn last_writes<'a>(answer: &'a Creations, tables: &[&GenerationIdentity]) -> Vec
 
 /// One for each partition of each group. The replica that had the write first counts, because the others fetched it.
 fn furthest(mut all: Vec<&LastWrite>) -> Vec<&LastWrite> {
-    all.sort_by_key(|it| (it.position(), it.commit, it.block, Reverse(it.seconds)));
+    all.sort_by_key(|it| {
+        (it.position(), it.commit, it.block, it.is_mutating, it.mutation_end, Reverse(it.seconds))
+    });
     let last: BTreeMap<_, _> = all.into_iter().map(|it| ((&it.group, &it.partition), it)).collect();
     last.into_values().collect()
 }

@@ -133,14 +133,17 @@ impl PartedTable {
 pub(crate) fn unsettled(names: &Names, name: &str, table: &PartedTable, replica: &str) -> Option<Finding> {
     const APPLY: &str = "Run ALTER TABLE … APPLY PATCHES on that table. The publication then continues.";
     const AWAIT: &str = "The publication continues when it has finished. If system.mutations shows that it fails, run KILL MUTATION.";
+    // X-6 counts both as a write to the target.
+    const APPLY_AND_LOAD: &str = "Run ALTER TABLE … APPLY PATCHES on that table. That counts as a write, so load a new candidate afterwards, unless this publication has discardWrites: true.";
+    const AWAIT_AND_LOAD: &str = "Wait until it has finished, and load a new candidate afterwards, unless this publication has discardWrites: true. If system.mutations shows that it fails, run KILL MUTATION.";
     let (id, parts) = table.partitions.iter().find(|(_, parts)| parts.mutating || parts.patched)?;
-    let (field, code) = match name == names.target {
-        true => ("target", ErrorCode::TargetInvalid),
-        false => ("candidate", ErrorCode::CandidateNotConverged),
+    let (field, code, after_mutation, after_patch) = match name == names.target {
+        true => ("target", ErrorCode::TargetInvalid, AWAIT_AND_LOAD, APPLY_AND_LOAD),
+        false => ("candidate", ErrorCode::CandidateNotConverged, AWAIT, APPLY),
     };
     let (what, remedy) = match parts.mutating {
-        true => ("an unfinished mutation", AWAIT),
-        false => ("a lightweight update that needs APPLY PATCHES", APPLY),
+        true => ("an unfinished mutation", after_mutation),
+        false => ("a lightweight update that needs APPLY PATCHES", after_patch),
     };
     let message = format!("{field}: partition {id} of {name} has {what} on {replica}");
     Some(Rule::T2.waits(code, message).remedied(remedy))

@@ -10,7 +10,7 @@ use crate::support::world::World;
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::age::Creations;
-use publication_protocol::admission::writes::{LastWrite, Numbering};
+use publication_protocol::admission::writes::{LastWrite, MutationEnd, Numbering};
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::reconcile::reconcile;
@@ -35,6 +35,8 @@ fn write(table: u64, transaction: Option<i64>, block: i64, seconds: i64) -> Last
         part_block: block,
         has_rows: true,
         has_outdated_rows: false,
+        is_mutating: false,
+        mutation_end: None,
         numbering: transaction.map_or(Numbering::Plain, |_| Numbering::Transactions { since: 0 }),
     }
 }
@@ -43,6 +45,13 @@ fn refusing() -> Terms {
     let mut terms = Terms::unguarded();
     terms.refuses_writes = true;
     terms
+}
+
+fn mutated(replica_since: i64, transaction: i64) -> LastWrite {
+    LastWrite {
+        mutation_end: Some(MutationEnd { transaction, replica_since }),
+        ..write(OLD, Some(18), 1, 18)
+    }
 }
 
 fn publish(world: &World, candidate: &str, terms: &Terms, writes: impl Fn() -> Vec<LastWrite> + Sync) -> End {
@@ -94,6 +103,14 @@ fn a_write_after_the_candidate_was_created_fails_the_publication() {
             vec![LastWrite { commit: Some(19), ..write(OLD, Some(18), 1, 30) }],
             End::Succeeded,
         ),
+        (
+            "a mutation that is not done",
+            vec![LastWrite { is_mutating: true, ..write(OLD, Some(19), 1, 19) }],
+            End::Failed,
+        ),
+        ("a mutation that ended later on one replica", vec![mutated(1, 21), mutated(1, 19)], End::Failed),
+        ("a mutation that ended earlier", vec![mutated(1, 19)], End::Succeeded),
+        ("a mutation that a new replica has copied", vec![mutated(22, 23)], End::Succeeded),
         ("in the same second", vec![write(OLD, None, 1, CREATED)], End::Failed),
         ("to the candidate", vec![write(NEW, Some(21), 1, 21)], End::Succeeded),
     ] {

@@ -4,7 +4,7 @@ use crate::clickhouse::sql::creations::reads;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::admission::age::{Creation, Creations};
-use publication_protocol::admission::writes::{LastWrite, Numbering};
+use publication_protocol::admission::writes::{LastWrite, MutationEnd, Numbering};
 use publication_protocol::observation::failure::ReadFailure;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -22,14 +22,17 @@ struct Partition {
     has_outdated_rows: bool,
 }
 
-/// The last unfinished mutation of a partition.
+/// The mutations of a partition.
 #[derive(Deserialize)]
 struct Mutation {
     table: String,
     /// Empty for a plain table, whose mutations have one number for all partitions.
     partition: String,
+    /// The number and the time of the last unfinished one, or 0.
     block: i64,
     seconds: i64,
+    /// The id of the last finished one, or empty. The ids of a replicated table sort by age.
+    last_done: String,
 }
 
 #[derive(Deserialize)]
@@ -39,6 +42,7 @@ struct Node {
     created_seconds: i64,
     created_by: i64,
     children_changed_by: i64,
+    changed_by: i64,
     /// For entries of the replication log: by how many seconds Keeper's clock was ahead of each replica that wrote one.
     keeper_ahead: BTreeMap<String, i64>,
 }
@@ -60,6 +64,9 @@ struct Table<'a> {
     group: String,
     is_replicated: bool,
     partitions: Vec<&'a Partition>,
+    mutations: Vec<&'a Mutation>,
+    /// Empty for a plain table.
+    replica: &'a str,
     /// The nodes of all tables, or none if this one is not in the default ensemble.
     nodes: &'a [Node],
     /// By how many seconds Keeper's clock is ahead of this replica's, at most.
@@ -87,6 +94,13 @@ impl Table<'_> {
         }
     }
 
+    /// A replica writes the id of each mutation that it has finished to its node `mutation_pointer`.
+    fn last_mutation_end(&self) -> Option<MutationEnd> {
+        let below = format!("/replicas/{}", self.replica);
+        let pointer = self.children(&below).find(|node| node.name == "mutation_pointer")?;
+        Some(MutationEnd { transaction: pointer.changed_by, replica_since: pointer.created_by })
+    }
+
     /// Whatever changes the rows of a partition first creates a child of its node in `block_numbers`, and Keeper remembers the last
     /// such transaction. Merges and fetches create none. ClickHouse Keeper does not note when that child is removed, which is the
     /// commit. The same transaction creates an entry in the replication log, so those entries count too.
@@ -101,6 +115,10 @@ impl Table<'_> {
             None if self.is_replicated => Numbering::ByPartition,
             None => Numbering::Plain,
         };
+        let mutations = BTreeMap::from_iter(self.mutations.iter().map(|its| (its.partition.as_str(), *its)));
+        let mutations_of = |id: &str| mutations.get(id).or(mutations.get("")).copied();
+        let last_done = self.mutations.iter().map(|its| &its.last_done).max().filter(|id| !id.is_empty());
+        let end = self.last_mutation_end();
         let write = |(id, transaction): (&String, Option<i64>)| LastWrite {
             uuid: self.uuid.clone(),
             server: self.server.clone(),
@@ -113,6 +131,9 @@ impl Table<'_> {
             part_block: parts.get(id).map_or(-1, |it| it.part_block),
             has_rows: parts.get(id).is_some_and(|it| it.has_rows),
             has_outdated_rows: parts.get(id).is_some_and(|part| part.has_outdated_rows),
+            is_mutating: mutations_of(id).is_some_and(|its| its.block > 0),
+            mutation_end: end
+                .filter(|_| mutations_of(id).is_some_and(|its| Some(&its.last_done) == last_done)),
             numbering,
         };
         transactions.into_iter().map(write).filter(|it| it.transaction.is_some() || it.block >= 0).collect()
@@ -139,7 +160,8 @@ pub(super) fn of_replica(mut stack: Stack) -> Result<OfServer, ReadFailure> {
     let tables: Vec<(String, String, i64)> = stack.rows()?;
     let replicas: Vec<ReplicaRow> = stack.rows()?;
     let mut partitions: Vec<Partition> = stack.rows()?;
-    for mutation in stack.rows::<Mutation>()? {
+    let mutations: Vec<Mutation> = stack.rows()?;
+    for mutation in &mutations {
         let is_pending_in = |partition: &&mut Partition| {
             partition.table == mutation.table
                 && (mutation.partition.is_empty() || mutation.partition == partition.id)
@@ -162,6 +184,8 @@ pub(super) fn of_replica(mut stack: Stack) -> Result<OfServer, ReadFailure> {
             server: stack.server.to_string(),
             defined_seconds,
             partitions: partitions.iter().filter(|it| it.table == name).collect(),
+            mutations: mutations.iter().filter(|mutation| mutation.table == name).collect(),
+            replica: replica.map_or("", |replica| &replica.name),
             nodes: if replica.is_some_and(|it| it.ensemble == "default") { &nodes } else { &[] },
             keeper_ahead,
         };

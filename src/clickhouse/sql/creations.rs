@@ -6,7 +6,7 @@ use super::{Inner, literal, literals};
 const BLOCK: &str = "greatest(max_block_number, toInt64(data_version))";
 const MODIFIED: &str = "toInt64(modification_time)";
 
-/// The tables, their Keeper paths, their partitions, their unfinished mutations, and their nodes in Keeper. Only the last three change with a write.
+/// The tables, their Keeper paths, their partitions, their mutations, and their nodes in Keeper. Only the last three change with a write.
 /// Joins would cost the server more than these reads.
 ///
 /// Inactive parts count as writes, because they are older than what they were merged into. An entry of the replication log stands for
@@ -33,17 +33,18 @@ pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 5
              FROM system.parts WHERE {own} GROUP BY table, partition_id"
         ),
         format!(
-            "SELECT table, partition_id, max(number), toInt64(max(create_time)) FROM system.mutations \
+            "SELECT table, partition_id, maxIf(number, NOT is_done), toInt64(maxIf(create_time, NOT is_done)), \
+             maxIf(mutation_id, is_done) FROM system.mutations \
              ARRAY JOIN block_numbers.partition_id AS partition_id, block_numbers.number AS number \
-             WHERE {own} AND NOT is_done GROUP BY table, partition_id"
+             WHERE {own} GROUP BY table, partition_id"
         ),
         // A server refuses an empty list of paths, so the root is always in it.
         format!(
             "SELECT path, if(endsWith(path, '/log') AND startsWith(name, 'log-'), extract(value, {adds_parts}) || extract(value, {drops_all}), name) AS child, \
-             toInt64(max(ctime)), max(czxid), max(pzxid), maxMap(map(if(endsWith(path, '/log'), extract(value, {writer}), ''), \
+             toInt64(max(ctime)), max(czxid), max(pzxid), max(mzxid), maxMap(map(if(endsWith(path, '/log'), extract(value, {writer}), ''), \
              toInt64(ctime) - toInt64(toDateTimeOrZero(extract(value, {written}), serverTimezone())))) \
              FROM system.zookeeper WHERE path IN (SELECT arrayJoin(arrayPushBack(groupArrayArray(\
-             [zookeeper_path, zookeeper_path || '/block_numbers', zookeeper_path || '/log']), '/')) \
+             [zookeeper_path, zookeeper_path || '/block_numbers', zookeeper_path || '/log', replica_path]), '/')) \
              FROM system.replicas WHERE {own} AND zookeeper_name = 'default') GROUP BY path, child"
         ),
     ]

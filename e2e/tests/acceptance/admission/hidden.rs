@@ -38,8 +38,10 @@ async fn row_policy(s: &mut Stage) -> Result<()> {
 /// between that and its commit. So the proxy shows a time before the candidate was created, while the replication log is the real one.
 // proves: X-6
 async fn late_commit(s: &mut Stage) -> Result<()> {
-    let nodes =
-        Overlay::table("system.zookeeper", "*, czxid, pzxid, ctime, cversion, numChildren, dataLength");
+    let nodes = Overlay::table(
+        "system.zookeeper",
+        "*, czxid, pzxid, mzxid, ctime, cversion, numChildren, dataLength",
+    );
     s.env.overlay(&nodes.change("endsWith(path, '/block_numbers')", &[("pzxid", "czxid")]));
     for (late, outcome, rows) in [
         ("INSERT INTO {db}.orders VALUES (7, '')", "Failed", 4),

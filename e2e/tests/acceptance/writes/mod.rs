@@ -41,6 +41,7 @@ const CASES: &[Case] = &[
     case("update_that_spans_the_load_on_one_server", ONE_SERVER, |s| Box::pin(updates::spanning(s))),
     case("update_that_still_runs_is_awaited", 2, |s| Box::pin(updates::running(s))),
     case("update_that_still_runs_on_one_server", ONE_SERVER, |s| Box::pin(updates::running(s))),
+    case("update_by_a_mutation_that_spans_the_load", 2, |s| Box::pin(updates::mutation(s))),
     case("update_that_a_replace_erases_is_reported", 2, |s| Box::pin(updates::erased(s))),
     case("delay_gives_no_writer_an_error", 2, |s| Box::pin(partitions::other_writers(s))),
     case("delay_is_taken_away_after_a_kill", 2, |s| Box::pin(partitions::own_settings(s))),

@@ -1,4 +1,4 @@
-//! X-6, T-6: a lightweight UPDATE takes its block number when it starts, and commits a part in a partition of its own.
+//! X-6, T-6: a mutation or a lightweight UPDATE takes its block number when it starts, and changes rows much later.
 
 use super::partitions::held_at;
 use super::{KEYS, SlowWrite, ends, publish, says};
@@ -16,7 +16,8 @@ const ALLOWED: &str = "allow_experimental_lightweight_update = 1";
 
 async fn create(s: &Stage, table: &str) -> Result<()> {
     let keys = format!("{KEYS} SETTINGS enable_block_number_column = 1, enable_block_offset_column = 1");
-    s.merge_tree(table, COLUMNS, "", &keys).await
+    let keys = if s.lane == Lane::V24_8 { KEYS } else { &keys };
+    s.merge_tree(table, COLUMNS, "", keys).await
 }
 
 /// Makes the live table anew, with one row in each of the partitions 0 and 1.
@@ -99,4 +100,39 @@ pub async fn erased(s: &mut Stage) -> Result<()> {
     s.on_first(&format!("{UPDATE} WHERE id = 1 SETTINGS {ALLOWED}")).await?;
     held.release();
     says(&ends(s, &publication, "Failed", "LATE_WRITES").await?["status"]["error"], "was erased")
+}
+
+/// The load reads a row that the mutation has yet to delete.
+// proves: X-6
+pub async fn mutation(s: &mut Stage) -> Result<()> {
+    grant(s).await?;
+    let merges = async |verb: &str| {
+        s.env.cluster.sql_everywhere(&format!("SYSTEM {verb} MERGES {}.orders", s.database)).await
+    };
+    let unfinished =
+        "SELECT countIf(NOT is_done) FROM system.mutations WHERE database = '{db}' AND table = 'orders'";
+    for (number, deletion, is_done, outcome, code) in [
+        (1, "DELETE WHERE id = 1", true, "Failed", "SUPERSEDED"),
+        (2, "DELETE WHERE id = 1", false, "Failed", "SUPERSEDED"),
+        (3, "DELETE IN PARTITION 1 WHERE 1", true, "Succeeded", ""),
+    ] {
+        live(s).await?;
+        s.everywhere_gives(VALUES, "old old").await?;
+        merges("STOP").await?;
+        s.on_first(&format!("ALTER TABLE {{db}}.orders {deletion}")).await?;
+        s.everywhere_gives(unfinished, "1").await?;
+        let mut publication = copied(s, number, 1).await?;
+        if is_done {
+            merges("START").await?;
+            s.everywhere_gives(unfinished, "0").await?;
+        } else {
+            // Partitions would wait for the mutation.
+            s.on_first("RENAME TABLE {db}.orders__part_2 TO {db}.orders__pub_2 ON CLUSTER main").await?;
+            publication = s.publication(1).candidate("orders__pub_2");
+        }
+        publish(s, &publication, outcome, code).await?;
+        merges("START").await?;
+        s.everywhere_gives(VALUES, "old").await?;
+    }
+    Ok(())
 }

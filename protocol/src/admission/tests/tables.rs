@@ -37,6 +37,8 @@ fn written(table: u32, transaction: i64) -> LastWrite {
         part_block: 1,
         has_rows: true,
         has_outdated_rows: false,
+        is_mutating: false,
+        mutation_end: None,
         numbering: Numbering::Transactions { since: 0 },
     }
 }
