@@ -29,7 +29,7 @@ spec:
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: import
-          image: publication-operator:0.2.0   # the operator's image
+          image: publication-operator:0.3.0   # the operator's image
           args: [import, shop, --cluster, platform/analytics]
           env:
             # Each URL must lead to one server, and not to a Service that has several.

@@ -50,7 +50,7 @@ spec:
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: rebuild
-          image: publication-operator:0.2.0   # the operator's image
+          image: publication-operator:0.3.0   # the operator's image
           args: [rebuild, shop.events, --cluster, platform/analytics, --definition, /sql/events.sql, --if-changed, --yes]
           resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 256Mi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
