@@ -33,9 +33,10 @@ impl Environment {
     /// The same with this text. Nobody else may queue a statement meanwhile.
     pub async fn add_finished_entries(&self, text: &str, entries: usize) -> Result<Vec<String>> {
         let client = self.keeper().client().await?;
-        let queue = client.check_stat(DDL_QUEUE).await.context(DDL_QUEUE)?.context(DDL_QUEUE)?;
-        // Keeper numbers a child by the children created so far, and shows that count with the deletions added.
-        let first = (queue.cversion + queue.num_children) as usize / 2;
+        let queued = client.list_children(DDL_QUEUE).await.context(DDL_QUEUE)?;
+        // Keeper counts these nodes too, so it gives a later entry a higher number. Its own next number shows nowhere.
+        let numbers = queued.iter().filter_map(|name| name.strip_prefix("query-")?.parse::<usize>().ok());
+        let first = numbers.max().map_or(0, |newest| newest + 1);
         let names: Vec<String> =
             (first..first + entries).map(|number| format!("query-{number:010}")).collect();
         let nodes_of = |name: &String| {
