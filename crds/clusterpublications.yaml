@@ -62,9 +62,12 @@ spec:
               accept:
                 description: Risks that would otherwise block the publication.
                 items:
-                  description: '`StaleViews`: the materialized views that read the target are not run for the published rows, so their tables no longer agree with it.'
+                  description: |-
+                    `StaleViews`: the materialized views that read the target are not run for the published rows, so their tables no longer agree with it.
+                    `OverlappingLoads`: another publication or a rollback has replaced the target since the candidate was created, and the candidate may lack its rows.
                   enum:
                   - StaleViews
+                  - OverlappingLoads
                   type: string
                 maxItems: 8
                 type: array

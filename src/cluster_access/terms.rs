@@ -29,6 +29,7 @@ pub(crate) fn terms(
     terms.refuses_writes = cluster.spec.target_writes != Some(TargetWrites::Allow);
     terms.discards_writes = object.spec.discard_writes;
     terms.accepts_stale_views = object.spec.accept.contains(&PublicationRisk::StaleViews);
+    terms.accepts_overlapping_loads = object.spec.accept.contains(&PublicationRisk::OverlappingLoads);
     terms.invocation.clone_from(&object.spec.invocation_id);
     terms.distribute_by = object.spec.distribute_by.as_ref().map(|by| by.table.clone());
     terms.copied_from = object.annotations().get(COPIED_FROM_ANNOTATION).cloned();

@@ -7,6 +7,7 @@ use super::{Query, Target};
 use crate::author::{Error, Result, Session, on_each_replica};
 use crate::wait::Wait;
 use publication_protocol::sql::engine::{Engine, EngineName};
+use publication_protocol::sql::lexer::{Token, spanned};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::identity::RETIRED_INFIX;
@@ -23,6 +24,8 @@ pub(crate) struct Sources {
     tables: BTreeSet<(TableName, Option<String>)>,
     /// The tables of which the query reads one replica in each shard, with the cluster that has those shards.
     by_shard: BTreeSet<(TableName, String)>,
+    /// It reads a dictionary, or a `Join` or `Set` table, whose rows may come from any table.
+    has_lookups: bool,
     pub warnings: Vec<String>,
 }
 
@@ -42,6 +45,7 @@ impl Sources {
                 continue;
             }
             let shown = format!("{}.{}", table.database, table.name);
+            sources.has_lookups |= ["Dictionary", "Join", "Set"].contains(&table.engine.as_str());
             match table.engine.as_str() {
                 "View" => pending.extend(sources.follow(session, target, &table.as_select).await?),
                 "Distributed" => sources.add_distributed(&Engine::parse(&table.engine_full), &shown),
@@ -87,6 +91,11 @@ impl Sources {
 
     pub(crate) fn include(&self, target: &Target) -> bool {
         self.tables.iter().any(|(it, _)| it.database == target.database && it.table == target.table)
+    }
+
+    /// Whether the query is known not to read the target.
+    pub(crate) fn are_apart_from(&self, target: &Target) -> bool {
+        !self.include(target) && !self.has_lookups && self.warnings.is_empty()
     }
 
     /// Waits until every replica that the query may read has the rows that were inserted before this call.
@@ -149,6 +158,10 @@ impl Sources {
 
     /// Notes what one SELECT reads on other servers, and gives the tables that it reads on this one.
     async fn follow(&mut self, session: &Session, target: &Target, select: &str) -> Result<Vec<Table>> {
+        let is_lookup =
+            |word: &String| ["dict", "joinget"].iter().any(|start| word.to_lowercase().starts_with(start));
+        let calls_a_lookup = |pair: &[(Token, _)]| matches!(pair, [(Token::Word(word), _), (Token::Symbol('('), _)] if is_lookup(word));
+        self.has_lookups |= spanned(select).windows(2).any(calls_a_lookup);
         let (mut tables, calls) = read_by(session, target, select).await?;
         for call in calls {
             match call.name.as_str() {

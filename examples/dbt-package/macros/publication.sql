@@ -485,6 +485,10 @@
     'discard_writes': 'discardWrites', 'accept': 'accept'}.items() -%}
     {%- if option in options %}{% do spec.update({field: options[option]}) %}{% endif -%}
   {%- endfor -%}
+  {#- Such a model does not read its own table, so it cannot lack the rows that another run has published meanwhile. -#}
+  {%- if config.get('materialized') in ['table', 'distributed_table', 'publication'] and this | string not in model.compiled_code -%}
+    {% do spec.update(accept=(spec.get('accept', []) + ['OverlappingLoads']) | unique | list) %}
+  {%- endif -%}
   {%- if 'retain_seconds' in options %}{% do spec.update(retain={'seconds': options.retain_seconds}) %}{% endif -%}
   {%- if 'distribute_by' in options %}{% do spec.update(distributeBy={'table': options.distribute_by}) %}{% endif -%}
   {%- if 'allow_empty_shards' in options %}{% do spec.rows.update(allowEmptyShards=options.allow_empty_shards) %}{% endif -%}

@@ -7,6 +7,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::remedies;
 use crate::types::rule::Rule;
+use std::collections::BTreeSet;
 
 /// A CREATE makes a table's nodes in Keeper before it stores the definition. Nodes that are more than this younger were made again.
 pub(crate) const NODES_LATE_SECONDS_MAX: i64 = 5;
@@ -20,6 +21,8 @@ pub struct Creations {
     pub tables: Vec<Creation>,
     /// one for each partition of each table on each replica.
     pub writes: Vec<super::writes::LastWrite>,
+    /// the UUIDs of the newest tables whose names begin with the target's and `__`, as those of candidates do.
+    pub siblings: BTreeSet<String>,
     /// Endpoints that gave nothing, with why.
     pub failures: Vec<(String, ReadFailure)>,
 }

@@ -71,6 +71,8 @@ pub struct Admitted {
     pub(crate) partial: Option<Box<crate::record::Partial>>,
     /// what the two tables hold. None if it was not read, and the record then keeps its list.
     pub(crate) loads: Option<Vec<crate::record::Load>>,
+    /// the candidates that the swap overtakes. None keeps the record's notes.
+    pub(crate) overtaken: Option<crate::record::Overtaken>,
     /// G-7: how far the writes to them have come. The last check reads that again.
     pub(crate) watch: Option<Box<crate::record::Watch>>,
 }
@@ -93,6 +95,7 @@ impl Admitted {
             assessed: None,
             partial: None,
             loads: None,
+            overtaken: None,
             watch: None,
         })
     }

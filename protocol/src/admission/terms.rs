@@ -30,6 +30,8 @@ pub struct Terms {
     pub partitions: PartitionTerms,
     /// N-10: `accept: [StaleViews]`.
     pub accepts_stale_views: bool,
+    /// `accept: [OverlappingLoads]`.
+    pub accepts_overlapping_loads: bool,
     /// `staleCandidates: Refuse`.
     pub refuses_stale: bool,
     /// `targetWrites: Refuse`.
@@ -72,6 +74,7 @@ impl Terms {
             references: ReferenceTerms::default(),
             partitions: PartitionTerms::default(),
             accepts_stale_views: false,
+            accepts_overlapping_loads: false,
             refuses_stale: false,
             refuses_writes: false,
             discards_writes: false,

@@ -1,23 +1,25 @@
 //! X-6, G-7: whether rows were written to the live table, or to the old one, that a publication would discard.
 
 use super::age::{Creation, Creations, cannot_tell};
-use super::deletions::{Filled, Place};
 use super::{Terms, read_failures};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::parts::written_partition;
-use crate::record::{Load, OldTable, Positions, Record, ReplicaTables, Retained, Watch};
+use crate::record::{Load, OldTable, Overtaken, Positions, Record, ReplicaTables, Retained, Swap, Watch};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const STOP_WRITERS: &str = "To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and build a new candidate. To drop what they have written so far, create a new publication with discardWrites: true (--discard-writes).";
 const UNDO: &str = "To keep those rows, run `rebuild --undo`. To go back without them, create a new rollback with discardWrites: true (--hide-new-rows).";
 const HIDE: &str = "To go back without those rows, create a new rollback with discardWrites: true (--hide-new-rows). They stay in the table that it retains.";
 const AWAIT_MUTATION: &str = "Wait until system.mutations shows it as done on every replica, or kill it, and then load a new candidate. If this one does not come from the rows of the live table, create a new publication with discardWrites: true (--discard-writes).";
+const LOAD_AGAIN: &str = "Load a new candidate, so that it sees the rows that are live now. If the load does not read the target, create the publication again with accept: [OverlappingLoads] (--accept OverlappingLoads).";
+const LOAD_AFTER_THE_REBUILD: &str = "Create a new candidate from the rebuilt table, and load it again.";
 const TIE: &str = "A table without replication has times in whole seconds. Build a new candidate, and create it at least a second after the last write. If that write came first, set discardWrites: true (--discard-writes).";
 
 /// The last write to one partition, as one replica tells it. Merges and fetches are no writes.
@@ -36,6 +38,8 @@ pub struct LastWrite {
     pub transaction: Option<i64>,
     /// The transaction that last added parts or dropped the partition, while the replication log has its entry. The log is cleaned, so no digest has this.
     pub commit: Option<i64>,
+    /// Up to this transaction, a statement that takes no block number may have removed rows. The replication log has its entry, or begins there.
+    pub unnumbered: Option<i64>,
     /// The highest block number or mutation version, also of a mutation that has yet to change a part.
     pub block: i64,
     /// The Unix time of the oldest part that has this block, or else of that mutation. The write was no later.
@@ -51,6 +55,8 @@ pub struct LastWrite {
     /// Keeper tells this if the table's last finished mutation covers the partition.
     pub mutation_end: Option<MutationEnd>,
     pub numbering: Numbering,
+    /// The Unix time at which the server started.
+    pub server_started: i64,
 }
 
 /// When a replica finished a mutation. That can be hours after the mutation took its block number.
@@ -84,6 +90,17 @@ impl LastWrite {
         Canonical::new("position/v1").text(&self.group).number(since.cast_unsigned()).digest().short()
     }
 
+    /// Names the time of a plain table's newest part among its positions.
+    fn time_key(&self) -> Option<String> {
+        (self.numbering == Numbering::Plain).then(|| format!("{}-time", self.position_key()))
+    }
+
+    /// A server that starts goes on from the highest block number on its disk, so after a deletion it gives out a number again.
+    fn may_reuse_a_number_of(&self, before: &Positions) -> bool {
+        let newest = self.time_key().and_then(|key| before.get(&key));
+        newest.is_some_and(|newest| self.server_started >= *newest && self.seconds > *newest)
+    }
+
     fn is_tie(&self, created: &Creation) -> bool {
         self.transaction.zip(created.transaction).is_none() && self.seconds == created.seconds
     }
@@ -106,7 +123,8 @@ impl LastWrite {
 /// Which writes a publication must not discard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ProtectedSince {
-    Candidate,
+    /// Those since the candidate was created. With `OverlappingLoads`, another publication's swap is none.
+    Candidate { may_overlap: bool },
     /// Those since the live table was published.
     Publication,
     /// Those since the switch of the rebuild with this operation id.
@@ -118,7 +136,9 @@ impl ProtectedSince {
         if !terms.watches_writes() || terms.discards_writes {
             return None;
         }
-        let Some(restored) = terms.retention.restores else { return Some(Self::Candidate) };
+        let Some(restored) = terms.retention.restores else {
+            return Some(Self::Candidate { may_overlap: terms.accepts_overlapping_loads });
+        };
         let mut since = generations.iter().skip_while(|kept| kept.operation != restored);
         let rebuilt = since.find(|kept| kept.rebuilt).map(|kept| Self::Rebuild(kept.operation));
         // The partitions of a twin are judged by their block numbers, in [`twin_hides_writes`].
@@ -132,11 +152,16 @@ pub(crate) struct Writes<'a> {
     pub(crate) created: &'a Creation,
     /// If so, `created` is later than the candidate's creation.
     candidate_has_new_nodes: bool,
+    /// The live table of each replica that has one.
+    old: Vec<GenerationIdentity>,
+    new: Vec<GenerationIdentity>,
+    siblings: &'a BTreeSet<String>,
+    overtaken: Overtaken,
     live: Vec<&'a LastWrite>,
     candidate: Vec<&'a LastWrite>,
     /// The publication that has made the live table what it still is.
     published: Option<&'a Load>,
-    /// The positions of the live table when it was published.
+    /// The positions of the live table when it was published, unless its block numbers no longer tell.
     published_at: Option<&'a Positions>,
 }
 
@@ -147,25 +172,43 @@ impl<'a> Writes<'a> {
         answer: &'a Creations,
     ) -> Result<Self, Finding> {
         read_failures(&answer.failures).map_or(Ok(()), Err)?;
-        let old: Vec<_> = tables.iter().filter_map(|own| own.predecessor.as_ref()).collect();
-        let new: Vec<_> = tables.iter().map(|own| &own.desired).collect();
+        let old = Vec::from_iter(tables.iter().filter_map(|own| own.predecessor.clone()));
+        let new = Vec::from_iter(tables.iter().map(|own| own.desired.clone()));
         let created = answer.tables.iter().filter(|it| is_among(&it.uuid, &new)).min().ok_or_else(|| {
             let message = "candidate: no replica could tell when it was created; retrying";
             Rule::X6.waits(ErrorCode::CandidateNotConverged, message)
         })?;
         let live = last_writes(answer, &old);
-        let mut loads = record.iter().flat_map(|record| &record.extension.loads);
-        let (published, published_at) =
-            (loads.find(|load| load.version == version(&live)), record.and_then(Record::live_positions));
-        let candidate_has_new_nodes = answer.has_new_nodes(|uuid| is_among(uuid, &new));
+        let reuses_numbers = |record: &&Record| {
+            let before = record.live_positions();
+            before.is_some_and(|before| live.iter().any(|write| write.may_reuse_a_number_of(before)))
+        };
+        let comparable = record.filter(|record| !reuses_numbers(record));
+        let mut loads = comparable.iter().flat_map(|record| &record.extension.loads);
         Ok(Self {
             created,
-            candidate_has_new_nodes,
-            live,
+            candidate_has_new_nodes: answer.has_new_nodes(|uuid| is_among(uuid, &new)),
+            siblings: &answer.siblings,
+            overtaken: record.map(|record| record.extension.overtaken.clone()).unwrap_or_default(),
             candidate: last_writes(answer, &new),
-            published,
-            published_at,
+            published: loads.find(|load| load.version == version(&live)),
+            published_at: comparable.and_then(Record::live_positions),
+            live,
+            old,
+            new,
         })
+    }
+
+    /// Whether nothing has taken a block number of the live table since it was published.
+    pub(crate) fn is_as_published(&self) -> bool {
+        self.published.is_some()
+    }
+
+    /// The record's notes, with those of this swap.
+    pub(crate) fn overtaken(&self, swap: Swap) -> Overtaken {
+        let mut notes = self.overtaken.of(&self.old, self.siblings);
+        notes.note(swap, &self.new, self.siblings);
+        notes
     }
 
     /// What the record keeps. Either table may be live when the operation has ended.
@@ -175,7 +218,12 @@ impl<'a> Writes<'a> {
     }
 
     pub(crate) fn watch(&self) -> Watch {
-        Watch { old: positions(&self.live), new: positions(&self.candidate), looked: false }
+        let mut new = positions(&self.candidate);
+        for (key, write) in self.candidate.iter().filter_map(|write| Some((write.time_key()?, write))) {
+            let newest = new.entry(key).or_default();
+            *newest = write.seconds.max(*newest);
+        }
+        Watch { old: positions(&self.live), new, looked: false }
     }
 
     /// `partitions` is empty for a whole table.
@@ -185,34 +233,11 @@ impl<'a> Writes<'a> {
         names: &Names,
         partitions: &[String],
     ) -> Result<(), Finding> {
-        let Names { target, candidate, .. } = names;
         let (what, remedy) = match protected {
-            // The load of an overlapping refresh is meant to be replaced. A rebuild's copy has the rows of writers.
-            ProtectedSince::Candidate
-                if partitions.is_empty() && self.published.is_some_and(|load| load.rebuild.is_none()) =>
-            {
-                return Ok(());
+            ProtectedSince::Candidate { may_overlap } => {
+                self.check_swaps(may_overlap, names, partitions)?;
+                return self.check_writes(names, partitions);
             }
-            ProtectedSince::Candidate if self.candidate_has_new_nodes => {
-                let question = format!("whether {target} was written to after the candidate was created");
-                return Err(cannot_tell(Rule::X6, candidate, &question));
-            }
-            ProtectedSince::Candidate => match self.later_writes(partitions).as_slice() {
-                [] if self.replaced(partitions).any(|write| write.was_mutating_after(self.created)) => (
-                    format!(
-                        "had an unfinished mutation when {candidate} was created, so the candidate may undo it"
-                    ),
-                    AWAIT_MUTATION,
-                ),
-                [] => return Ok(()),
-                later if later.iter().all(|write| write.is_tie(self.created)) => (
-                    format!(
-                        "was written to in the same second in which {candidate} was created, so the operator cannot tell which came first"
-                    ),
-                    TIE,
-                ),
-                _ => (format!("was written to after {candidate} was created"), STOP_WRITERS),
-            },
             ProtectedSince::Publication if self.published.is_none() => match self.published_at {
                 Some(before) if !has_moved(before, &positions(&self.live)) => return Ok(()),
                 Some(_) => {
@@ -224,6 +249,61 @@ impl<'a> Writes<'a> {
                 ("may have rows from after its rebuild".to_owned(), UNDO)
             }
             ProtectedSince::Publication | ProtectedSince::Rebuild(_) => return Ok(()),
+        };
+        Err(refusal(&names.target, &what, remedy))
+    }
+
+    /// Refuses a candidate that is older than the swap which made the live table live.
+    fn check_swaps(&self, may_overlap: bool, names: &Names, partitions: &[String]) -> Result<(), Finding> {
+        let Names { target, candidate, .. } = names;
+        let noted = self.new.iter().find_map(|own| self.overtaken.by(&self.old, own.uuid.as_str()));
+        // A table that had another name at the swap is not noted, but Keeper may show that the live one was loaded after its creation.
+        let is_ordered = |write: &&LastWrite| write.transaction.and(self.created.transaction).is_some();
+        let loaded_later = self.is_plain_load() && self.later_writes(partitions).iter().any(is_ordered);
+        let refusal = |by: &str| {
+            let message = format!(
+                "target: {by} has replaced {target} since {candidate} was created, so the candidate may lack its rows"
+            );
+            Rule::X6.blocks(ErrorCode::Superseded, message)
+        };
+        match noted.or(loaded_later.then_some(Swap::Publication)) {
+            Some(Swap::Rebuild) => Err(refusal("a rebuild").remedied(LOAD_AFTER_THE_REBUILD)),
+            Some(Swap::Publication) if !may_overlap => Err(refusal("another publication or a rollback")
+                .remedied(LOAD_AGAIN)
+                .unless_accepted(Risk::OverlappingLoads)),
+            Some(Swap::Publication) | None => Ok(()),
+        }
+    }
+
+    /// Whether the live table holds just what a publication has loaded. A rebuild's copy has the rows of writers.
+    fn is_plain_load(&self) -> bool {
+        self.published.is_some_and(|load| load.rebuild.is_none())
+    }
+
+    fn check_writes(&self, names: &Names, partitions: &[String]) -> Result<(), Finding> {
+        let Names { target, candidate, .. } = names;
+        if self.is_plain_load() {
+            return Ok(());
+        }
+        if self.candidate_has_new_nodes {
+            let question = format!("whether {target} was written to after the candidate was created");
+            return Err(cannot_tell(Rule::X6, candidate, &question));
+        }
+        let (what, remedy) = match self.later_writes(partitions).as_slice() {
+            [] if self.replaced(partitions).any(|write| write.was_mutating_after(self.created)) => (
+                format!(
+                    "had an unfinished mutation when {candidate} was created, so the candidate may undo it"
+                ),
+                AWAIT_MUTATION,
+            ),
+            [] => return Ok(()),
+            later if later.iter().all(|write| write.is_tie(self.created)) => (
+                format!(
+                    "was written to in the same second in which {candidate} was created, so the operator cannot tell which came first"
+                ),
+                TIE,
+            ),
+            _ => (format!("was written to after {candidate} was created"), STOP_WRITERS),
         };
         Err(refusal(target, &what, remedy))
     }
@@ -308,39 +388,11 @@ pub(super) fn is_replaced(id: &str, partitions: &[String]) -> bool {
     partitions.is_empty() || partitions.iter().any(|listed| listed == id)
 }
 
-/// None if there is no live table, if Keeper orders its deletions and the creation of the candidate,
-/// or if the candidate has rows only where the live table has some.
-pub(crate) fn maybe_deleted<'a>(
-    tables: &[ReplicaTables],
-    answer: &'a Creations,
-    replaced: &'a [String],
-) -> Option<Filled<'a>> {
-    let old: Vec<_> = tables.iter().filter_map(|own| own.predecessor.as_ref()).collect();
-    let new: Vec<_> = tables.iter().map(|own| &own.desired).collect();
-    if old.is_empty() || answer.tables.iter().all(|it| it.transaction.is_some()) {
-        return None;
-    }
-    let places = |tables: &[&GenerationIdentity], counts: fn(&LastWrite) -> bool| {
-        let writes = answer.writes.iter().filter(|write| {
-            counts(write) && is_among(&write.uuid, tables) && is_replaced(&write.partition, replaced)
-        });
-        writes.map(|write| Place { server: &write.server, partition: &write.partition }).collect()
-    };
-    let filled = Filled {
-        live: places(&old, |write| write.has_rows),
-        outdated: places(&old, |write| write.has_outdated_rows),
-        candidate: places(&new, |write| write.has_rows),
-        replaced,
-    };
-    let is_lacking = filled.lacking().next().is_some();
-    is_lacking.then_some(filled)
-}
-
-fn is_among(uuid: &str, tables: &[&GenerationIdentity]) -> bool {
+pub(super) fn is_among(uuid: &str, tables: &[GenerationIdentity]) -> bool {
     tables.iter().any(|table| table.uuid.as_str() == uuid)
 }
 
-fn last_writes<'a>(answer: &'a Creations, tables: &[&GenerationIdentity]) -> Vec<&'a LastWrite> {
+fn last_writes<'a>(answer: &'a Creations, tables: &[GenerationIdentity]) -> Vec<&'a LastWrite> {
     furthest(answer.writes.iter().filter(|it| is_among(&it.uuid, tables)).collect())
 }
 

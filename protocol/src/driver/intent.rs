@@ -92,6 +92,7 @@ impl Intent {
             assessed,
             partial,
             loads,
+            overtaken,
             watch,
             ..
         } = admitted;
@@ -104,6 +105,7 @@ impl Intent {
         let inherited =
             over.map(|stored| stored.record.inheritance(&record.payload.inventory)).unwrap_or_default();
         let loads = loads.unwrap_or(inherited.loads);
+        let overtaken = overtaken.unwrap_or(inherited.overtaken);
         let references = assessed.map_or(inherited.references, |assessed| assessed.references);
         record.extension = Extension {
             retention,
@@ -112,6 +114,7 @@ impl Intent {
             partial,
             others,
             loads,
+            overtaken,
             watch,
             references,
             ..inherited

@@ -1,5 +1,6 @@
 //! The parts of a record that only some operations have, and the tables that a record binds on each replica.
 
+use super::Overtaken;
 use super::{Checked, Membership, Payload, Record, Repair, Retention};
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
@@ -65,6 +66,9 @@ pub struct Extension {
     /// The last candidate, and the table before it. Later operations inherit the list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) loads: Vec<Load>,
+    /// The candidates that existed when the live table, or the new one, went live.
+    #[serde(default, skip_serializing_if = "Overtaken::is_empty")]
+    pub(crate) overtaken: Overtaken,
     /// The positions of the two tables, unless the platform allows writes to be dropped (G-7).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) watch: Option<Box<super::Watch>>,
@@ -232,6 +236,7 @@ impl Record {
             references: self.references_after(),
             spans: self.spans(),
             loads: self.extension.loads.clone(),
+            overtaken: self.extension.overtaken.clone(),
             live: self.live_positions().cloned(),
             placement: self.extension.placement.clone(),
             ..Extension::default()

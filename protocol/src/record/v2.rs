@@ -90,6 +90,8 @@ pub(super) struct Stored {
     rebuild: Option<Box<super::rebuild::Rebuilt>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     loads: Vec<super::Load>,
+    #[serde(default, skip_serializing_if = "super::Overtaken::is_empty")]
+    overtaken: super::Overtaken,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     watch: Option<Box<super::Watch>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -213,6 +215,7 @@ impl Stored {
             absent: extension.absent,
             rebuild: extension.rebuild,
             loads: extension.loads,
+            overtaken: extension.overtaken,
             watch: extension.watch,
             live: extension.live,
             late_writes: extension.late_writes,
@@ -271,6 +274,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             absent: stored.absent,
             rebuild: stored.rebuild,
             loads: stored.loads,
+            overtaken: stored.overtaken,
             watch: stored.watch,
             live: stored.live,
             late_writes: stored.late_writes,

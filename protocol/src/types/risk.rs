@@ -30,4 +30,6 @@ pub enum Risk {
     RecomputedValues,
     /// The materialized views that read the target do not see the published rows, so their tables no longer agree with it.
     StaleViews,
+    /// Another publication or a rollback has replaced the table since the candidate was created, and its rows are replaced unread.
+    OverlappingLoads,
 }

@@ -24,20 +24,16 @@ const CREATED: i64 = 20;
 fn write(table: u64, transaction: Option<i64>, block: i64, seconds: i64) -> LastWrite {
     let uuid = build::generation(table).uuid.to_string();
     LastWrite {
-        server: String::new(),
         group: uuid.clone(),
         uuid,
         partition: "all".into(),
         transaction,
-        commit: None,
         block,
         seconds,
         part_block: block,
         has_rows: true,
-        has_outdated_rows: false,
-        is_mutating: false,
-        mutation_end: None,
         numbering: transaction.map_or(Numbering::Plain, |_| Numbering::Transactions { since: 0 }),
+        ..LastWrite::default()
     }
 }
 
@@ -134,14 +130,16 @@ fn a_write_after_admission_is_seen_by_the_last_check() {
 
 // proves: X-6
 #[test]
-fn the_load_of_an_overlapping_refresh_is_no_write() {
-    for (last, live) in [(25, ALIEN), (26, NEW)] {
+fn the_load_of_an_overlapping_refresh_is_replaced_only_if_that_is_accepted() {
+    let mut overlapping = refusing();
+    overlapping.accepts_overlapping_loads = true;
+    for (last, terms, live) in [(25, &overlapping, ALIEN), (26, &overlapping, NEW), (25, &refusing(), NEW)] {
         let world = world();
         put(&world, "t__pub_other", ALIEN);
         // The entry has left the replication log before the second refresh.
         let logged = LastWrite { commit: Some(26), ..write(NEW, Some(25), 1, 25) };
         publish(&world, CANDIDATE, &refusing(), || vec![logged.clone()]);
-        publish(&world, "t__pub_other", &refusing(), || vec![write(NEW, Some(last), 1, 25)]);
+        publish(&world, "t__pub_other", terms, || vec![write(NEW, Some(last), 1, 25)]);
         assert_eq!(world.at(TARGET), [Some(live); 2]);
     }
 }

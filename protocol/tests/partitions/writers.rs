@@ -174,7 +174,7 @@ impl FakeCatalog for Busy {
         Creations {
             tables: vec![created(OLD), created(NEW)],
             writes: self.clients().stored.iter().map(write).collect(),
-            failures: Vec::new(),
+            ..Creations::default()
         }
     }
 

@@ -145,6 +145,7 @@ pub struct ClusterPublicationSpec {
 }
 
 /// `StaleViews`: the materialized views that read the target are not run for the published rows, so their tables no longer agree with it.
+/// `OverlappingLoads`: another publication or a rollback has replaced the target since the candidate was created, and the candidate may lack its rows.
 #[derive(
     Clone,
     Copy,
@@ -159,6 +160,7 @@ pub struct ClusterPublicationSpec {
 )]
 pub enum PublicationRisk {
     StaleViews,
+    OverlappingLoads,
 }
 
 /// A PublicationCluster.

@@ -4,7 +4,9 @@
 //! load was cut short is never published, and an attempt that drops its table cannot harm another.
 
 use super::{Args, file, platform, progress, table};
-use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication, TABLE_ROWS_ANNOTATION};
+use crate::api::{
+    COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication, PublicationRisk, TABLE_ROWS_ANNOTATION,
+};
 use crate::author::{ELSEWHERE, Error, Session};
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
@@ -71,6 +73,10 @@ async fn attempt(
         // The first partitions are the whole table.
         spec.partitions.clear();
         spec.empty_partitions.clear();
+    }
+    // Such a load cannot lack the rows that another publication brings meanwhile.
+    if sources.are_apart_from(&target) && !spec.accept.contains(&PublicationRisk::OverlappingLoads) {
+        spec.accept.push(PublicationRisk::OverlappingLoads);
     }
     let widenings = match target.evolves() || target.is_missing() {
         true => {

@@ -10,6 +10,16 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 
 #[derive(Deserialize)]
+struct Defined {
+    name: String,
+    uuid: String,
+    seconds: i64,
+    server_started: i64,
+    /// Otherwise it is a sibling.
+    is_asked: bool,
+}
+
+#[derive(Deserialize)]
 struct Partition {
     table: String,
     id: String,
@@ -39,10 +49,15 @@ struct Mutation {
 struct Node {
     parent: String,
     name: String,
+    /// For an entry of the replication log: the partition from which it may remove rows without a block number.
+    cut: String,
     created_seconds: i64,
     created_by: i64,
+    /// The entries of one partition are read as one node. This is the first of them.
+    first_created_by: i64,
     children_changed_by: i64,
     changed_by: i64,
+    has_lost_children: bool,
     /// For entries of the replication log: by how many seconds Keeper's clock was ahead of each replica that wrote one.
     keeper_ahead: BTreeMap<String, i64>,
 }
@@ -60,6 +75,7 @@ struct Table<'a> {
     uuid: String,
     server: String,
     defined_seconds: i64,
+    server_started: i64,
     /// The same on the replicas that share its rows.
     group: String,
     is_replicated: bool,
@@ -101,12 +117,20 @@ impl Table<'_> {
         Some(MutationEnd { transaction: pointer.changed_by, replica_since: pointer.created_by })
     }
 
+    /// The transaction of the oldest entry of the replication log, if older ones were removed.
+    fn log_start(&self) -> Option<i64> {
+        self.children("").find(|node| node.name == "log" && node.has_lost_children)?;
+        self.children("/log").map(|entry| entry.first_created_by).min()
+    }
+
     /// Whatever changes the rows of a partition first creates a child of its node in `block_numbers`, and Keeper remembers the last
     /// such transaction. Merges and fetches create none. ClickHouse Keeper does not note when that child is removed, which is the
     /// commit. The same transaction creates an entry in the replication log, so those entries count too.
     fn writes(&self) -> Vec<LastWrite> {
         let parts = BTreeMap::from_iter(self.partitions.iter().map(|it| (&it.id, it)));
         let commits = BTreeMap::from_iter(self.children("/log").map(|it| (&it.name, it.created_by)));
+        let cuts = BTreeMap::from_iter(self.children("/log").map(|entry| (&entry.cut, entry.created_by)));
+        let log_start = self.log_start();
         let mut transactions = BTreeMap::from_iter(parts.keys().map(|id| (*id, None)));
         transactions
             .extend(self.children("/block_numbers").map(|it| (&it.name, Some(it.children_changed_by))));
@@ -126,6 +150,7 @@ impl Table<'_> {
             partition: id.clone(),
             transaction: transaction.filter(|it| *it > 0),
             commit: commits.get(id).copied(),
+            unnumbered: cuts.get(id).copied().max(log_start),
             block: parts.get(id).map_or(-1, |it| it.block),
             seconds: parts.get(id).map_or(0, |it| it.seconds),
             part_block: parts.get(id).map_or(-1, |it| it.part_block),
@@ -135,13 +160,11 @@ impl Table<'_> {
             mutation_end: end
                 .filter(|_| mutations_of(id).is_some_and(|its| Some(&its.last_done) == last_done)),
             numbering,
+            server_started: self.server_started,
         };
         transactions.into_iter().map(write).filter(|it| it.transaction.is_some() || it.block >= 0).collect()
     }
 }
-
-/// What one replica shows of each table.
-pub(super) type OfServer = Vec<(Creation, Vec<LastWrite>)>;
 
 pub(super) async fn read(connection: &Connection, database: &str, tables: &[&str]) -> Creations {
     let reads = &reads(database, tables);
@@ -150,14 +173,19 @@ pub(super) async fn read(connection: &Connection, database: &str, tables: &[&str
     of_all(replicas, failures)
 }
 
-pub(super) fn of_all(replicas: Vec<OfServer>, failures: Vec<(String, ReadFailure)>) -> Creations {
-    let (tables, writes): (_, Vec<_>) = replicas.into_iter().flatten().unzip();
-    Creations { tables, writes: writes.concat(), failures }
+pub(super) fn of_all(replicas: Vec<Creations>, failures: Vec<(String, ReadFailure)>) -> Creations {
+    let mut all = Creations { failures, ..Creations::default() };
+    for replica in replicas {
+        all.tables.extend(replica.tables);
+        all.writes.extend(replica.writes);
+        all.siblings.extend(replica.siblings);
+    }
+    all
 }
 
 /// Takes the rows of [`reads`].
-pub(super) fn of_replica(mut stack: Stack) -> Result<OfServer, ReadFailure> {
-    let tables: Vec<(String, String, i64)> = stack.rows()?;
+pub(super) fn of_replica(mut stack: Stack) -> Result<Creations, ReadFailure> {
+    let tables: Vec<Defined> = stack.rows()?;
     let replicas: Vec<ReplicaRow> = stack.rows()?;
     let mut partitions: Vec<Partition> = stack.rows()?;
     let mutations: Vec<Mutation> = stack.rows()?;
@@ -175,7 +203,12 @@ pub(super) fn of_replica(mut stack: Stack) -> Result<OfServer, ReadFailure> {
     let own_entries =
         nodes.iter().flat_map(|node| replicas.iter().filter_map(|it| node.keeper_ahead.get(&it.name)));
     let keeper_ahead = own_entries.max().copied();
-    let each = tables.into_iter().map(|(name, uuid, defined_seconds)| {
+    let mut found = Creations::default();
+    for Defined { name, uuid, seconds: defined_seconds, server_started, is_asked } in tables {
+        if !is_asked {
+            found.siblings.insert(uuid);
+            continue;
+        }
         let replica = replicas.iter().find(|it| it.table == name);
         let table = Table {
             group: replica.map_or_else(|| format!("{}{uuid}", stack.server), |it| it.path.clone()),
@@ -183,13 +216,15 @@ pub(super) fn of_replica(mut stack: Stack) -> Result<OfServer, ReadFailure> {
             uuid,
             server: stack.server.to_string(),
             defined_seconds,
+            server_started,
             partitions: partitions.iter().filter(|it| it.table == name).collect(),
             mutations: mutations.iter().filter(|mutation| mutation.table == name).collect(),
             replica: replica.map_or("", |replica| &replica.name),
             nodes: if replica.is_some_and(|it| it.ensemble == "default") { &nodes } else { &[] },
             keeper_ahead,
         };
-        (table.creation(), table.writes())
-    });
-    Ok(each.collect())
+        found.tables.push(table.creation());
+        found.writes.extend(table.writes());
+    }
+    Ok(found)
 }

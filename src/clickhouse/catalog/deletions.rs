@@ -1,7 +1,7 @@
-//! reads from the part logs which partitions of a target were emptied.
+//! reads from the servers' logs which partitions of a target were changed.
 
 use crate::clickhouse::ddl::local::flush_logs;
-use crate::clickhouse::sql::rebuild::logged;
+use crate::clickhouse::sql::deletions::{changes, first_part};
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
@@ -26,11 +26,14 @@ async fn of_server(
         LocalOutcome::Failed(ACCESS_DENIED) => return Err(ReadFailure::AccessDenied),
         _ => return Err(ReadFailure::Unavailable),
     }
-    let mut stack = match Stack::read(connection, endpoint, &logged::deletions(ask)).await {
-        Err(ReadFailure::NoTable) => return Ok(None),
-        read => read?,
+    let read = async {
+        let first = Stack::read(connection, endpoint, &[first_part(ask)]).await?.rows::<(i64,)>()?.pop();
+        let Some((first_part_micros,)) = first else { return Ok(None) };
+        let mut stack = Stack::read(connection, endpoint, &[changes(ask, first_part_micros)]).await?;
+        Ok(Some(PartLog { server: stack.server.to_string(), partitions: stack.rows()? }))
     };
-    let has_the_load = !stack.rows::<(String,)>()?.is_empty();
-    let log = PartLog { server: stack.server.to_string(), partitions: stack.rows()? };
-    Ok(has_the_load.then_some(log))
+    match read.await {
+        Err(ReadFailure::NoTable) => Ok(None),
+        log => log,
+    }
 }

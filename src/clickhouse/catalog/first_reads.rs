@@ -1,6 +1,5 @@
 //! Makes the reads with which admission and the last check begin, in as few requests as their order allows.
 
-use super::creations::OfServer;
 use super::replicas::{self, Depth};
 use super::{ReplicaCatalog, activity, creations};
 use crate::clickhouse::rows::CountRow;
@@ -44,7 +43,7 @@ impl ReplicaCatalog {
         &self,
         endpoint: &Endpoint,
         ask: &ReplicasAsk,
-    ) -> Result<(ReplicaAnswer, Option<(OfServer, Instant)>), ReadFailure> {
+    ) -> Result<(ReplicaAnswer, Option<(Creations, Instant)>), ReadFailure> {
         let reads = sql::creations::reads(&ask.database, &replicas::names(ask));
         let (of_tables, of_writes) = reads.split_at(2);
         let (look, tables) = join!(

@@ -19,6 +19,7 @@ pub(super) mod checks;
 mod copies;
 pub(super) mod creations;
 pub(super) mod database;
+pub(super) mod deletions;
 mod distribution;
 mod entries;
 mod keeper_queue;

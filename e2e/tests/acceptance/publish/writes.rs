@@ -89,7 +89,8 @@ async fn whole_tables(s: &mut Stage) -> Result<()> {
     has_ids(s, "1 2").await?;
     publish(s, &desk, &["orders__pub_quick"], PUBLISHED).await?;
     fill(s, "orders__pub_slow", 4).await?;
-    publish(s, &desk, &["orders__pub_slow", "--retain", "1h"], PUBLISHED).await?;
+    publish(s, &desk, &["orders__pub_slow", "--retain", "1h", "--accept", "OverlappingLoads"], PUBLISHED)
+        .await?;
     fill(s, "orders", 5).await?;
     let rollback = format!("publication-operator rollback {}.orders -n {}", s.database, desk.space);
     expect(

@@ -1,8 +1,10 @@
 //! Seeded writers race publications, sets, partitions and rollbacks, while the operator and servers are killed.
+//! Before some of them, another publication overlaps, a part is dropped, or a plain table gives out a block number again.
 //!
 //! Each acknowledged row must then be live, or in the table that the publication names. `RACES=n` sets how many each case runs.
 
-use super::{build, candidate, statement};
+use super::changes::forget_block_numbers;
+use super::{build, candidate, publish, statement};
 use crate::looks::text;
 use crate::partitions::grant;
 use crate::rollback::keep;
@@ -28,6 +30,8 @@ const RACES_BY_DEFAULT: u64 = 12;
 const LONGEST_WAIT: Duration = Duration::from_secs(900);
 /// The writers' ids begin here in the partition that is replaced, and 1000 higher in the other.
 const FIRST_ID: u64 = 100;
+/// The row of a [`Prelude`].
+const OTHER_ID: u64 = 99;
 /// Each is a table, and what follows it in the INSERT.
 const WAYS: [(&str, &str); 7] = [
     ("orders", "VALUES (@)"),
@@ -53,6 +57,17 @@ enum Victim {
     Server,
 }
 
+/// What happens to the live table before the object is applied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Prelude {
+    /// A candidate that was loaded earlier is published.
+    OtherPublication,
+    /// The part with the candidate's row is dropped.
+    DroppedPart,
+    /// A plain table loses its highest block, its server restarts, and a row is inserted. Only before a rollback.
+    ReusedNumber,
+}
+
 #[derive(Debug)]
 struct Insert {
     id: u64,
@@ -66,6 +81,7 @@ struct Insert {
 struct Race {
     number: u64,
     change: Change,
+    prelude: Option<Prelude>,
     drops: bool,
     victim: Option<Victim>,
     inserts: Vec<Insert>,
@@ -131,13 +147,32 @@ fn draw(rng: &mut StdRng, number: u64, members: usize, past: &mut Past) -> Race 
         }
     };
     let inserts = (0..[0, 1, 1, 2, 4][number as usize % 5]).map(&mut insert).collect();
-    Race { number, change, victim, inserts, drops: rng.random_ratio(1, 3), held_ms: rng.random_range(0..200) }
+    let undoes_a_table =
+        past.undoable.as_ref().is_some_and(|(undone, _)| undone.candidate.contains("__pub_"));
+    let prelude = match change {
+        Change::Rollback => (members == 1 && undoes_a_table && rng.random()).then_some(Prelude::ReusedNumber),
+        _ => [Prelude::OtherPublication, Prelude::DroppedPart].get(rng.random_range(0..6)).copied(),
+    };
+    Race {
+        number,
+        change,
+        prelude,
+        victim,
+        inserts,
+        drops: rng.random_ratio(1, 3),
+        held_ms: rng.random_range(0..200),
+    }
 }
 
 /// Builds the candidates, and gives the publication of `orders` with the object to apply.
-async fn prepare(s: &Stage, race: &Race, past: &mut Past) -> Result<(Publication, Kind, Value)> {
+async fn prepare(s: &mut Stage, race: &Race, past: &mut Past) -> Result<(Publication, Kind, Value)> {
     let (number, undoable) = (race.number, past.undoable.take());
     if let (Change::Rollback, Some((undone, operation))) = (race.change, undoable) {
+        if race.prelude == Some(Prelude::ReusedNumber) {
+            forget_block_numbers(s).await?;
+            s.on_first(&format!("INSERT INTO {{db}}.orders (id) VALUES ({OTHER_ID})")).await?;
+            past.acknowledged = [OTHER_ID].into();
+        }
         let back = Publication {
             name: format!("{}-back", undone.name),
             rows: json!({"min": 0, "allowEmptyShards": true}),
@@ -150,7 +185,34 @@ async fn prepare(s: &Stage, race: &Race, past: &mut Past) -> Result<(Publication
     }
     past.acknowledged.clear();
     let infix = if race.change == Change::Partitions { "part" } else { "pub" };
-    let orders = candidate(s, &format!("{infix}_{number}"), number % FIRST_ID).await?;
+    let (id, mut rival) = (number % OTHER_ID, None);
+    match race.prelude {
+        Some(Prelude::OtherPublication) => {
+            rival = Some(candidate(s, &format!("pub_{number}_rival"), OTHER_ID).await?)
+        }
+        Some(Prelude::DroppedPart) => drop(
+            s.on_first(&format!("INSERT INTO {{db}}.orders (id, value) VALUES ({id}, 'dropped')")).await?,
+        ),
+        _ => {}
+    }
+    let orders = candidate(s, &format!("{infix}_{number}"), id).await?;
+    if let Some(rival) = rival {
+        publish(s, &rival, "Succeeded", "").await?;
+        past.acknowledged.insert(OTHER_ID);
+    } else if race.prelude == Some(Prelude::DroppedPart) {
+        // A merge can take the part away, or hold it.
+        eventually(SOON, "the part is dropped", || async {
+            let part = s
+                .on_first(&format!("SELECT _part FROM {{db}}.orders WHERE id = {id} AND value = 'dropped'"))
+                .await?;
+            if !part.is_empty() {
+                s.on_first(&format!("ALTER TABLE {{db}}.orders DROP PART '{part}' SETTINGS alter_sync = 2"))
+                    .await?;
+            }
+            Ok(Seen::when(part.is_empty(), part))
+        })
+        .await?;
+    }
     let (kind, mut object) = if race.change == Change::Set {
         let items = Publication { target: "items".into(), ..orders.clone() }
             .candidate(&format!("items__pub_{number}"));
@@ -273,8 +335,12 @@ async fn judge(s: &Stage, race: &Race, orders: &Publication, ended: &Value, past
         .filter(|_| race.change == Change::Rollback);
     let mut tried =
         race.inserts.iter().map(|it| it.id).chain(past.acknowledged.iter().copied()).chain(stored);
-    let allowed: &[&str] =
-        if tried.any(|id| !is_partial || id < 1000) { &["", "SUPERSEDED", "LATE_WRITES"] } else { &[""] };
+    let allowed: &[&str] = match race.prelude {
+        // The candidate lacks a row of the live table, or has one that was deleted there.
+        Some(_) => &["SUPERSEDED"],
+        None if tried.any(|id| !is_partial || id < 1000) => &["", "SUPERSEDED", "LATE_WRITES"],
+        None => &[""],
+    };
     expect(&format!("{} is one of {allowed:?}", status["error"]), &allowed.contains(&code), &true)?;
     if let Some(release) = release {
         s.on_first(release).await?;

@@ -1,5 +1,6 @@
 //! With no option set, no stored row is dropped unasked, and the last publication can be undone.
 
+mod changes;
 mod copies;
 mod deletions;
 mod judge;
@@ -32,6 +33,14 @@ const CASES: &[Case] = &[
     case("late_merge_is_no_write_on_one_server", ONE_SERVER, |s| Box::pin(tables::merge_and_ttl(s))),
     case("late_part_stops_an_expiry", 2, |s| Box::pin(tables::before_the_expiry(s))),
     case("tie_of_seconds_is_named", ONE_SERVER, |s| Box::pin(tables::tie(s))),
+    case("change_by_another_publication", 2, |s| Box::pin(changes::overlapping(s))),
+    case("change_by_another_publication_on_one_server", ONE_SERVER, |s| Box::pin(changes::overlapping(s))),
+    case("change_by_another_job", 2, |s| Box::pin(changes::overlapping_jobs(s))),
+    case("change_before_the_candidate_is_altered", ONE_SERVER, |s| Box::pin(changes::altered_candidate(s))),
+    case("change_without_a_block_number", 2, |s| Box::pin(changes::unnumbered(s))),
+    case("change_without_a_block_number_on_one_server", ONE_SERVER, |s| Box::pin(changes::unnumbered(s))),
+    case("change_that_has_left_the_replication_log", 2, |s| Box::pin(changes::after_a_cleanup(s))),
+    case("change_with_a_reused_block_number", ONE_SERVER, |s| Box::pin(changes::reused_number(s))),
     case("deletion_from_a_plain_table_is_a_write", ONE_SERVER, |s| Box::pin(deletions::refused(s))),
     case("deletion_under_another_partition_key", ONE_SERVER, |s| Box::pin(deletions::disguised(s))),
     case("deletion_that_is_pending_is_a_write", ONE_SERVER, |s| Box::pin(deletions::pending(s))),

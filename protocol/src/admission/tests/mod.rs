@@ -1,6 +1,7 @@
 //! Single checks of admission, on inputs that a whole run gives rarely.
 
 mod absence;
+mod changes;
 mod rebuild;
 mod retention;
 mod tables;

@@ -1,10 +1,9 @@
 use super::*;
 use crate::admission::age::{self, Creation, Creations};
-use crate::admission::deletions::{self, Deletions, Filled, LoggedPartition, PartLog};
 use crate::admission::new_table::{self, Place};
 use crate::admission::placed::{Located, appeared, shard_without_holder};
 use crate::admission::revalidation::{Revalidation, revalidate};
-use crate::admission::writes::{LastWrite, Numbering, ProtectedSince, Writes, maybe_deleted};
+use crate::admission::writes::{LastWrite, Numbering, ProtectedSince, Writes};
 use crate::admission::{is_behind, unsuitable_database};
 use crate::observation::database::LAZY_TABLES;
 use crate::observation::generation::TableFact;
@@ -14,7 +13,7 @@ use crate::types::cause::FindingCause;
 use crate::types::identity::RowExpectation;
 use crate::types::remedies;
 
-fn created(table: u32, transaction: i64, nodes_late_seconds: i64) -> Creation {
+pub(super) fn created(table: u32, transaction: i64, nodes_late_seconds: i64) -> Creation {
     let uuid = generation(table).uuid.as_str().to_owned();
     Creation {
         seconds: 100,
@@ -24,26 +23,22 @@ fn created(table: u32, transaction: i64, nodes_late_seconds: i64) -> Creation {
     }
 }
 
-fn written(table: u32, transaction: i64) -> LastWrite {
+pub(super) fn written(table: u32, transaction: i64) -> LastWrite {
     LastWrite {
         uuid: generation(table).uuid.as_str().to_owned(),
-        server: String::new(),
         group: generation(table).zookeeper_path,
         partition: "all".into(),
         transaction: Some(transaction),
-        commit: None,
         block: 1,
         seconds: 100,
         part_block: 1,
         has_rows: true,
-        has_outdated_rows: false,
-        is_mutating: false,
-        mutation_end: None,
         numbering: Numbering::Transactions { since: 0 },
+        ..LastWrite::default()
     }
 }
 
-fn replacing(old: u32, new: u32) -> [ReplicaTables; 1] {
+pub(super) fn replacing(old: u32, new: u32) -> [ReplicaTables; 1] {
     [ReplicaTables { predecessor: Some(generation(old)), desired: generation(new) }]
 }
 
@@ -67,9 +62,15 @@ fn a_write_counts_after_the_creation_of_the_candidate_if_that_is_known() {
         [(50, 0, None), (51, 0, Some(ErrorCode::Superseded)), (49, 60, Some(ErrorCode::CandidateInvalid))]
     {
         let tables = vec![created(NEW, 50, nodes_late_seconds)];
-        let answer = Creations { tables, writes: vec![written(OLD, write)], failures: Vec::new() };
+        let answer = Creations { tables, writes: vec![written(OLD, write)], ..Creations::default() };
         let writes = Writes::of(&replacing(OLD, NEW), None, &answer).unwrap();
-        assert_eq!(writes.judge(ProtectedSince::Candidate, &names(), &[]).err().map(|it| it.code), code);
+        assert_eq!(
+            writes
+                .judge(ProtectedSince::Candidate { may_overlap: false }, &names(), &[])
+                .err()
+                .map(|it| it.code),
+            code
+        );
     }
 }
 
@@ -79,7 +80,7 @@ fn a_rollback_over_a_rebuild_goes_ahead_only_while_the_table_is_as_that_rebuild_
     let answer = |write| Creations {
         tables: vec![created(OLD, 10, 0), created(NEW, 50, 0)],
         writes: vec![written(NEW, write)],
-        failures: Vec::new(),
+        ..Creations::default()
     };
     let mut record = prepared(1);
     record.extension.loads =
@@ -234,54 +235,5 @@ fn the_inner_table_of_a_view_is_no_target_of_a_swap() {
             is_refused.then_some(remedies::INNER_TABLE),
             "{target}"
         );
-    }
-}
-
-// proves: X-6
-#[test]
-fn a_deletion_counts_if_it_has_emptied_a_partition_of_the_candidate() {
-    let untouched = || LoggedPartition { id: "7".into(), ..LoggedPartition::default() };
-    let dropped = || LoggedPartition { was_written: true, ends_with_an_empty_part: true, ..untouched() };
-    let moved = || LoggedPartition { has_lost_a_part: true, ..untouched() };
-    for (what, server, partition, code) in [
-        ("dropped", "a", dropped(), Some(ErrorCode::Superseded)),
-        ("moved", "a", moved(), Some(ErrorCode::Superseded)),
-        ("expired", "a", LoggedPartition { ends_with_an_empty_part: true, ..moved() }, None),
-        ("another partition", "a", LoggedPartition { id: "8".into(), ..dropped() }, None),
-        ("only another server has a log", "b", untouched(), Some(ErrorCode::CapabilityMissing)),
-    ] {
-        let logs = vec![PartLog { server: server.into(), partitions: vec![partition] }];
-        let candidate = [deletions::Place { server: "a", partition: "7" }].into();
-        let filled = Filled { live: [].into(), outdated: [].into(), candidate, replaced: &["7".to_owned()] };
-        let judged = deletions::judge(&names(), &filled, &Deletions { logs, failures: Vec::new() });
-        assert_eq!(judged.err().map(|it| it.code), code, "{what}");
-    }
-}
-
-// proves: X-6
-#[test]
-fn outdated_parts_count_before_the_log_has_their_removal() {
-    let tables = Vec::from([OLD, NEW].map(|table| Creation { transaction: None, ..created(table, 1, 0) }));
-    let moved = LastWrite { has_rows: false, has_outdated_rows: true, ..written(OLD, 1) };
-    let answer = Creations { tables, writes: vec![moved, written(NEW, 3)], failures: Vec::new() };
-    let filled = maybe_deleted(&replacing(OLD, NEW), &answer, &[]).unwrap();
-    let earlier =
-        LoggedPartition { id: "all".into(), ends_with_an_empty_part: true, ..LoggedPartition::default() };
-    for (partitions, code) in [(Vec::new(), Some(ErrorCode::Superseded)), (vec![earlier], None)] {
-        let logs = vec![PartLog { server: String::new(), partitions }];
-        let judged = deletions::judge(&names(), &filled, &Deletions { logs, failures: Vec::new() });
-        assert_eq!(judged.err().map(|finding| finding.code), code);
-    }
-}
-
-// proves: X-6
-#[test]
-fn the_logs_are_read_unless_keeper_knows_both_tables() {
-    for (live, candidate, reads) in [(Some(1), Some(2), false), (Some(1), None, true), (None, Some(2), true)]
-    {
-        let table = |table, transaction| Creation { transaction, ..created(table, 1, 0) };
-        let tables = vec![table(OLD, live), table(NEW, candidate)];
-        let answer = Creations { tables, writes: vec![written(NEW, 3)], failures: Vec::new() };
-        assert_eq!(maybe_deleted(&replacing(OLD, NEW), &answer, &[]).is_some(), reads);
     }
 }

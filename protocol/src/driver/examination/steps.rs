@@ -11,7 +11,7 @@ use crate::admission::partitions::{self, is_a_target};
 use crate::admission::placed::{in_force, locate};
 use crate::admission::rebuild::{self, Gate};
 use crate::admission::references::{self, Survey};
-use crate::admission::writes::{ProtectedSince, Writes, in_flight, maybe_deleted, twin_hides_writes};
+use crate::admission::writes::{ProtectedSince, Writes, in_flight, twin_hides_writes};
 use crate::admission::{Admitted, admit, age, inventory, preflight, retention};
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
@@ -20,7 +20,7 @@ use crate::driver::record_read::read_record;
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::inventory::Inventory;
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
-use crate::record::{Recent, ReplicaTables, Retained, StoredRecord, Watch};
+use crate::record::{Recent, ReplicaTables, Retained, StoredRecord, Swap, Watch};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Names, target_key};
@@ -180,11 +180,14 @@ pub(super) fn target_writes(it: &Examination<'_>, found: &mut Examined) -> Resul
     let Some(admitted) = &mut found.admitted else { return Ok(()) };
     it.keeps_writes(&found.names, &admitted.by_replica, &found.warnings)?;
     admitted.watch = it.watch(&found.names, &admitted.by_replica)?;
-    // A rollback brings no new load, and partitions do not become the live table.
-    let is_new_table = it.intent.terms.retention.restores.is_none() && !it.intent.terms.partitions.apply();
-    if it.intent.terms.refuses_writes && is_new_table && !it.intent.terms.is_filling() {
-        let rebuild = it.intent.terms.rebuild.is_some().then_some(it.intent.operation);
-        admitted.loads = Some(it.writes(&found.names, &admitted.by_replica)?.loads(rebuild));
+    let terms = &it.intent.terms;
+    // Partitions do not become the live table.
+    if terms.refuses_writes && !terms.partitions.apply() && !terms.is_filling() {
+        let writes = it.writes(&found.names, &admitted.by_replica)?;
+        let rebuild = terms.rebuild.is_some().then_some(it.intent.operation);
+        admitted.overtaken = Some(writes.overtaken(rebuild.map_or(Swap::Publication, |_| Swap::Rebuild)));
+        // A rollback brings no new load.
+        admitted.loads = terms.retention.restores.is_none().then(|| writes.loads(rebuild));
     }
     Ok(())
 }
@@ -353,9 +356,9 @@ impl<'a> Examination<'a> {
         };
         let (writes, partitions) = (self.writes(names, tables)?, &self.intent.terms.partitions.list);
         writes.judge(protected, names, partitions)?;
-        if protected == ProtectedSince::Candidate
+        if let ProtectedSince::Candidate { .. } = protected
             && let Some(creations) = &self.facts.creations
-            && let Some(filled) = maybe_deleted(tables, creations, partitions)
+            && let Some(filled) = deletions::Filled::if_in_doubt(tables, (creations, &writes), partitions)
         {
             let ask = || DeletionsAsk { names: names.clone(), since_seconds: writes.created.seconds };
             let answer = self.facts.deletions.as_ref().ok_or_else(|| Read::Deletions(ask()))?;

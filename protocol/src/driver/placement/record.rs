@@ -135,7 +135,9 @@ impl Change {
         let references = last.map(|stored| stored.record.references_after()).unwrap_or_default();
         let spans = last.map(|stored| stored.record.spans()).unwrap_or_default();
         let loads = last.map(|stored| stored.record.extension.loads.clone()).unwrap_or_default();
-        let extension = Extension { retained, transition, references, spans, loads, ..Extension::default() };
+        let overtaken = last.map(|stored| stored.record.extension.overtaken.clone()).unwrap_or_default();
+        let extension =
+            Extension { retained, transition, references, spans, loads, overtaken, ..Extension::default() };
         Ok(Record { extension, ..first })
     }
 }

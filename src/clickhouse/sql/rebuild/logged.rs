@@ -1,9 +1,8 @@
-//! Builds the SQL that reads the servers' logs (X-6, Y-8, Y-9, Y-12).
+//! Builds the SQL that reads the servers' logs (Y-8, Y-9, Y-12).
 
 use super::pieces::{among, policies};
 use crate::clickhouse::sql::activity::{HEAD, called};
 use crate::clickhouse::sql::{Inner, Sql, literal, preflight};
-use publication_protocol::admission::deletions::DeletionsAsk;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::server_error::{
@@ -46,65 +45,6 @@ pub(in crate::clickhouse) fn logs_queries(since_ms: u64) -> Inner {
     ))
 }
 
-/// X-6: a row if `system.part_log` has the load of the candidate, and what it has about each partition of the target.
-///
-/// The server removes a part minutes after it was emptied, so the second read begins earlier. Within the second in which the candidate
-/// was created, the query log tells which came first. If it has no such CREATE, the whole second counts.
-///
-/// A MOVE or a REPLACE logs no empty part. So the parts that an ALTER of the target has made in another table stand for one, and so
-/// does each partition that such a statement replaces by its id. The parts of a REPLACE follow its start.
-pub(in crate::clickhouse) fn deletions(ask: &DeletionsAsk) -> [Inner; 2] {
-    const HOUR_MS: u64 = 3_600_000;
-    let (names, since_ms) = (&ask.names, ask.since_seconds.cast_unsigned() * 1_000);
-    let [of_target, of_candidate] = [&names.target, &names.candidate].map(|table| {
-        format!(
-            "error = 0 AND table_uuid IN (SELECT uuid FROM system.tables WHERE database = {} AND name = {})",
-            literal(&names.database),
-            literal(table)
-        )
-    });
-    let (since_creation, since_earlier) = (since(since_ms), since(since_ms.saturating_sub(HOUR_MS)));
-    let Inner(filtered) = preflight::filtered("'part_log'");
-    let created = format!(
-        "SELECT min(query_start_time_microseconds) FROM system.query_log WHERE {since_creation} \
-         AND query_start_time <= toDateTime({} + 1) AND query_kind = 'Create' AND {}",
-        ask.since_seconds,
-        mentions(&names.candidate)
-    );
-    let name = literal(r"(?i)^\s*ALTER\s+TABLE\s+(\S+)");
-    let altered = format!("replaceRegexpAll(extract({HEAD}, {name}), '[`\"]', '')");
-    let alters = format!(
-        "system.query_log WHERE {since_earlier} AND type = 'QueryFinish' AND query_kind = 'Alter' AND {} \
-         AND has([{}, if(current_database = {}, {}, '.')], {altered})",
-        mentions(&names.target),
-        literal(&format!("{}.{}", names.database, names.target)),
-        literal(&names.database),
-        literal(&names.target),
-    );
-    let is_later = format!(
-        "event_time >= toDateTime({}) AND event_time_microseconds >= ({created}) AS is_later",
-        ask.since_seconds
-    );
-    let replaced = literal(r"(?i)\bREPLACE\s+PARTITION\s+ID\s+'([^']+)'");
-    [
-        format!(
-            "SELECT part_name FROM system.part_log WHERE {since_earlier} AND {of_candidate} \
-             AND event_type IN ('NewPart', 'DownloadPart') AND 'part_log' NOT IN ({filtered}) LIMIT 1"
-        ),
-        format!(
-            "SELECT id, toBool(max(is_later AND event IN ('NewPart', 'MutatePart'))), \
-             toBool(max(is_later AND event = 'RemovePart' AND NOT startsWith(id, 'patch-'))), \
-             toBool(argMaxIf(is_empty, at, event IN ('NewPart', 'MutatePart', 'MergeParts'))) \
-             FROM (SELECT partition_id AS id, toString(event_type) AS event, event_time_microseconds AS at, \
-             rows = 0 OR NOT ({of_target}) AS is_empty, {is_later} FROM system.part_log WHERE {since_earlier} \
-             AND ({of_target} OR error = 0 AND event_type = 'NewPart' AND query_id IN (SELECT query_id FROM {alters})) \
-             UNION ALL SELECT arrayJoin(extractAll(query, {replaced})), 'NewPart', query_start_time_microseconds, 1, {is_later} FROM {alters}) \
-             GROUP BY id"
-        ),
-    ]
-    .map(Inner)
-}
-
 /// Each further log would take a tenth of a second.
 pub(in crate::clickhouse) fn flush(logs: &str) -> Sql {
     Sql(format!("SYSTEM FLUSH LOGS {logs}"))
@@ -115,7 +55,7 @@ pub(in crate::clickhouse) fn flush_all_logs() -> Sql {
 }
 
 /// Whether a logged query may name this table. A name with a quote is escaped in the text.
-fn mentions(table: &str) -> String {
+pub(in crate::clickhouse) fn mentions(table: &str) -> String {
     format!("position(query, {}) > 0", literal(table.split(['`', '"', '\\']).next().unwrap_or_default()))
 }
 
@@ -128,7 +68,7 @@ fn off(setting: &str) -> String {
 }
 
 /// The rows of a log from this time on. Its primary key lets the server skip the others.
-fn since(ms: u64) -> String {
+pub(in crate::clickhouse) fn since(ms: u64) -> String {
     let time = format!("toDateTime({})", ms / 1_000);
     format!(
         "event_date >= toDate({time}) - 1 AND event_time >= {time} AND toUnixTimestamp64Milli(event_time_microseconds) >= {ms}"

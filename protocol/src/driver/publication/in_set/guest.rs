@@ -61,6 +61,7 @@ fn hold(
     let bound = Admitted {
         partial: None,
         loads: None,
+        overtaken: None,
         watch: None,
         inventory,
         predecessor: Some(first.clone()),

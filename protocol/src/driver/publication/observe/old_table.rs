@@ -11,7 +11,7 @@ use crate::driver::publication::{
     After, End, POLL_DOUBLINGS_MAX, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick,
 };
 use crate::observation::unread::read_failures;
-use crate::record::{Record, StoredRecord};
+use crate::record::{Record, StoredRecord, Swap};
 use crate::sql::parse::TableName;
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision, Evidence};
@@ -135,7 +135,10 @@ impl Looking {
             let message = "the old table was renamed or dropped while the operator looked into it; retrying";
             return Err(Rule::G7.waits(ErrorCode::CleanupBlocked, message));
         }
-        let record = stored.record.having_found(look_into(&watch.old, answer));
+        let mut record = stored.record.having_found(look_into(&watch.old, answer));
+        // Every replica has swapped, so a candidate that is created from now on reads the new table.
+        let new = Vec::from_iter(record.tables().into_iter().map(|own| own.desired));
+        record.extension.overtaken.note(Swap::Publication, &new, &answer.siblings);
         Ok(match strategy::step(&record, &evidence, allowance, tick.now, &tick.random).decision {
             Decision::Store(next) => Then::write(&stored, *next, After::Stored),
             Decision::Dispatch(next) => QueueCheck::before_cleanup(pass, stored, *next, tick),
