@@ -39,6 +39,11 @@ impl Publication {
         }
     }
 
+    /// For a candidate that is created before an earlier publication of its target has ended.
+    pub fn overlapping(self) -> Self {
+        self.with(json!({"accept": ["OverlappingLoads"]}))
+    }
+
     pub fn candidate(mut self, candidate: &str) -> Self {
         self.candidate = candidate.to_owned();
         self

@@ -101,7 +101,11 @@ impl Work {
             };
             let candidate = format!("{}__{infix}_{}", target(*at), self.number);
             let publication = Publication::new(SPACE, &self.name, DATABASE, &target(*at), 0);
-            Publication { rows: json!({"min": 1}), ..publication }.candidate(&candidate).with(fields)
+            // The works of a round are built together, and none reads its target.
+            Publication { rows: json!({"min": 1}), ..publication }
+                .candidate(&candidate)
+                .overlapping()
+                .with(fields)
         })
     }
 

@@ -251,7 +251,7 @@ async fn dictionaries(s: &mut Stage) -> Result<()> {
 
     // The operator dies after the swap, before any dictionary is reloaded.
     let held = s.env.rule(Rule::new(Fault::HoldAnswer).containing("NOT_LOADED").lasting())?;
-    let second = kept(another(s, "orders__pub_2", 5));
+    let second = kept(another(s, "orders__pub_2", 5)).overlapping();
     s.env.publish(&second).await?;
     held.reached(2, SOON).await?;
     s.env.operator(0)?.process().kill9().await?;
@@ -267,7 +267,8 @@ async fn dictionaries(s: &mut Stage) -> Result<()> {
     have(s, 4).await?;
 
     crate::partitions::grant(s).await?;
-    succeeds(s, &kept(another(s, "orders__part_3", 6)).with(json!({"partitions": ["0"]}))).await?;
+    succeeds(s, &kept(another(s, "orders__part_3", 6)).overlapping().with(json!({"partitions": ["0"]})))
+        .await?;
     have(s, 6).await?;
     roll_back(s, &target).await?;
     have(s, 4).await?;
@@ -408,7 +409,7 @@ async fn table_limit(s: &mut Stage) -> Result<()> {
 
     // The bad table is due and stays on every replica, while the target is free.
     expiry_blocked(s, "where max_table_size_to_drop is 5000").await?;
-    succeeds(s, &another(s, "orders__pub_2", 4)).await?;
+    succeeds(s, &another(s, "orders__pub_2", 4).overlapping()).await?;
     gives(s, "SELECT arraySort(groupArray(total_rows)) FROM system.tables WHERE database = '@'", "[4,5000]")
         .await?;
     expires_with(s, "max_table_size_to_drop = 100000000 CONST").await?;

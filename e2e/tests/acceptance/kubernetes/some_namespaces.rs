@@ -146,7 +146,8 @@ async fn some_namespaces_only(s: &mut Stage) -> Result<()> {
     expect(&format!("field and remedy in {said:?}"), &whole, &true)?;
 
     // Begun after the others were there, and ended: they would have had their turn.
-    let second = Publication::new(&inside, "second", &s.database, TARGET, 7).candidate("orders__pub_2");
+    let second =
+        Publication::new(&inside, "second", &s.database, TARGET, 7).candidate("orders__pub_2").overlapping();
     s.env.publish(&second).await?;
     s.env.wait_outcome(&inside, &second.name, "Succeeded", SOON).await?;
     expect("rows", &s.env.cluster.counts(&s.database, TARGET).await?, &vec![7, 7])?;

@@ -116,7 +116,8 @@ async fn two_operators_two_objects(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     s.env.cluster.table_with_rows(&s.database, "orders__pub_2", 6, 200).await?;
     s.env.start_operator().await?;
-    let (mut a, mut b) = (s.publication(5), s.publication(6).candidate("orders__pub_2"));
+    let (mut a, mut b) =
+        (s.publication(5).overlapping(), s.publication(6).candidate("orders__pub_2").overlapping());
     // One second of creation for both: the name decides.
     (a.name, b.name) = (format!("{}-a", s.database), format!("{}-b", s.database));
     // Either may go first, so the ages of their candidates must not count.

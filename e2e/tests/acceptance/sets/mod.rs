@@ -136,7 +136,10 @@ async fn overlapping(s: &mut Stage) -> Result<()> {
     old_tables(s).await?;
     let names = ["one", "two"].map(|name| format!("{}-{name}", s.database));
     let one = set_of(s, &names[0], &["orders", "items"], (1, 5)).await?;
-    let two = set_of(s, &names[1], &["prices", "items", "orders"], (2, 7)).await?;
+    let mut two = set_of(s, &names[1], &["prices", "items", "orders"], (2, 7)).await?;
+    for table in two["spec"]["tables"].as_array_mut().into_iter().flatten() {
+        table["accept"] = ["OverlappingLoads"].into();
+    }
     // The first set holds its records until the second has met them.
     let swap = s.env.rule(s.fault(Fault::HoldRequest, StatementKind::Exchange))?;
     s.env.apply(&one).await?;

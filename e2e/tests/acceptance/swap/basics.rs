@@ -267,7 +267,7 @@ async fn queued_in_order(s: &mut Stage) -> Result<()> {
     s.env.wait_for(Kind::Publication, SPACE, &first.name, SOON, "Dispatched", sent).await?;
     let mut names = vec![first.name];
     for (candidate, rows) in next {
-        let mut next = s.publication(rows).candidate(&candidate);
+        let mut next = s.publication(rows).candidate(&candidate).overlapping();
         next.name = format!("{}-{rows}", next.name);
         s.env.publish(&next).await?;
         let waits = has("SlotAcquired", "Waiting");

@@ -23,7 +23,7 @@ pub async fn overlapping(s: &mut Stage) -> Result<()> {
     says(&failed["status"]["error"], "OverlappingLoads")?;
     has_ids(s, "orders", "2").await?;
     let again = Publication { name: format!("{}-again", second.name), ..second };
-    publish(s, &again.with(json!({"accept": ["OverlappingLoads"]})), "Succeeded", "").await?;
+    publish(s, &again.overlapping(), "Succeeded", "").await?;
 
     // No second has to pass after a publication.
     build(s, "orders__pub_4", &[5]).await?;
@@ -105,9 +105,10 @@ async fn with_repeats(s: &Stage, settings: &str) -> Result<()> {
 
 async fn drop_part(s: &Stage) -> Result<()> {
     let part = s.on_first("SELECT _part FROM {db}.orders WHERE id = 2").await?;
-    s.on_first(&format!("ALTER TABLE {{db}}.orders DROP PART '{part}' SETTINGS alter_sync = 2"))
-        .await
-        .map(drop)
+    s.on_first(&format!("ALTER TABLE {{db}}.orders DROP PART '{part}' SETTINGS alter_sync = 2")).await?;
+    // A plain table covers it with an empty part for a moment.
+    let left = "SELECT count() FROM system.parts WHERE database = '{db}' AND table = 'orders' AND rows = 0";
+    s.everywhere_gives(left, "0").await
 }
 
 // proves: X-6
