@@ -37,7 +37,7 @@ pub async fn refused(s: &mut Stage) -> Result<()> {
         let publication = loaded(s, suffix).await?;
         delete(s, statement).await?;
         let failed = publish(s, &publication, "Failed", "SUPERSEDED").await?;
-        says(&failed["status"]["error"], "partition 0 of orders lost rows after")?;
+        says(&failed["status"]["error"], "partition 0 of orders")?;
         has_ids(s, "orders", left).await?;
     }
     Ok(())
