@@ -15,6 +15,7 @@ pub const CASES: &[Case] = &[
     case("init_apply_and_rebuild_are_the_only_commands", 2, |s| Box::pin(only_commands(s))).by_default(),
     case("init_apply_refuses_or_finishes", 2, |s| Box::pin(refuses_or_finishes(s))),
     case("init_apply_on_a_bare_server", 2, |s| Box::pin(bare_server(s))),
+    case("init_apply_adds_a_database", 2, |s| Box::pin(adds_a_database(s))),
     case("init_apply_adds_a_workload", 2, |s| Box::pin(adds_a_workload(s))),
 ];
 
@@ -41,6 +42,25 @@ async fn only_commands(s: &mut Stage) -> Result<()> {
         let password = new.password(&format!("ch-{user}")).await?;
         expect("a password is in the output or in a statement", &seen.contains(&password), &false)?;
         query(1, new.cluster.member(1)?.http(), (user, &password), "SELECT 1", &[]).await?;
+    }
+    new.leave().await
+}
+
+async fn adds_a_database(s: &mut Stage) -> Result<()> {
+    const ENTRIES: &str = "get publicationcluster clickhouse -o jsonpath={.spec.access[*].databases[*].name}";
+    let new = Newcomer::start(s, &[1], &[]).await?;
+    new.init("--yes", 0, READY).await?;
+    let (url, (user, password)) = (new.proxy.url(), new.cluster.member(0)?.login());
+    let login =
+        [("CLICKHOUSE_URL", url.as_str()), ("CLICKHOUSE_USER", user), ("CLICKHOUSE_PASSWORD", password)];
+    for words in ["add an access entry for more", "keep PublicationCluster"] {
+        new.run("init --apply --clickhouse-cluster main --database more --yes", &login, 0, words).await?;
+        expect("the databases", &new.kubectl(ENTRIES).await?.as_str(), &"shop more")?;
+    }
+    for table in ["shop.a", "more.a"] {
+        new.run(&format!("publish {table} --query SELECT(7)id --order-by id"), &login, 0, "Succeeded")
+            .await?;
+        new.everywhere_gives(&format!("SELECT id FROM {table}"), "7").await?;
     }
     new.leave().await
 }
@@ -137,7 +157,7 @@ async fn a_user_without_a_secret(new: &Newcomer<'_>) -> Result<()> {
 async fn an_edited_cluster_gains_rebuilds(new: &Newcomer<'_>) -> Result<()> {
     let edit = r#"{"spec":{"statementTimeoutSeconds":99,"accept":null}}"#;
     new.kubectl(&format!("patch publicationcluster clickhouse --type=merge -p {edit}")).await?;
-    new.is_refused("--yes --database more", "its access does not agree").await?;
+    new.is_refused("--yes --allow-namespace other", "its access does not agree").await?;
     // This administrator reaches one server only, as through a forwarded port.
     new.cluster.sql(0, "GRANT ALTER SETTINGS ON shop.* TO weak WITH GRANT OPTION").await?;
     let said =

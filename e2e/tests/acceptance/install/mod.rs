@@ -3,7 +3,7 @@
 mod apply;
 pub mod init;
 mod installers;
-mod newcomer;
+pub mod newcomer;
 
 use crate::case::Case;
 

@@ -1,4 +1,4 @@
-//! Creates the PublicationCluster. One that exists keeps its spec, and gains only what `--rebuilds`, `--hold-writers` and `--sql-requests` ask for.
+//! Creates the PublicationCluster. One that exists keeps its spec, and gains only what `--database`, `--rebuilds`, `--hold-writers` and `--sql-requests` ask for.
 
 use super::Stop;
 use super::object::{Home, Object};
@@ -55,16 +55,25 @@ pub(super) async fn wanted(home: &Home, setup: &mut Setup<'_>, servers: &[Server
     };
     let entries: Option<Vec<AccessRule>> =
         serde_json::from_value(cluster.fields()["spec"]["access"].clone())?;
-    let Some((at, entry)) = entries.into_iter().flatten().enumerate().find(|(_, entry)| is_meant(entry))
-    else {
+    let entries = entries.unwrap_or_default();
+    if let Some(at) = entries.iter().position(is_meant) {
+        setup.object.spec.access = vec![entries[at].clone()];
+        extend_entry(&mut cluster, at, &spec["access"][0])?;
+    } else if entries.iter().any(|entry| entry.namespaces == asked.namespaces) {
+        // In an existing entry, the databases would also open to its SQL requests and to its users of checks and rebuilds.
+        cluster.add(format!("an access entry for {}", setup.args.databases.join(", ")), |fields| {
+            fields["spec"]["access"]
+                .as_array_mut()
+                .into_iter()
+                .for_each(|all| all.push(spec["access"][0].clone()));
+        });
+    } else {
         return Err(Stop::Refused(format!(
-            "the {cluster} exists, and its access does not agree with --database and --allow-namespace. \
+            "the {cluster} exists, and its access does not agree with --allow-namespace. \
              To give a further team access, add this entry to its spec.access, and run the command again:\n\n- {}",
             spec["access"][0]
         )));
-    };
-    setup.object.spec.access = vec![entry];
-    extend_entry(&mut cluster, at, &spec["access"][0])?;
+    }
     if setup.args.rebuilds {
         accept_views(&mut cluster);
     }
