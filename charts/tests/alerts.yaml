@@ -351,3 +351,77 @@ tests:
       - eval_time: 41m
         alertname: PublicationRebuildPaused
         exp_alerts: []
+  - name: a failed publication that stays, and one with late writes that is deleted at once
+    interval: 1m
+    input_series:
+      - series: 'publication_failed_newest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", pod="p", cause="Superseded"}'
+        values: _x10 600x120
+      - series: 'publication_failed_newest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", pod="p", cause="LateWrites"}'
+        values: _x20 1200 stale
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: PublicationFailed
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: PublicationLateWrites
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: PublicationFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: publication-system, cause: Superseded}
+            exp_annotations:
+              summary: "A publication has failed within the last hour: Superseded."
+              description: Run kubectl get cpub,publicationsets -A to find it. The Reason column shows why it has failed.
+              runbook: docs/alerts.md#publicationfailed
+      - eval_time: 71m
+        alertname: PublicationFailed
+        exp_alerts: []
+      - eval_time: 71m
+        alertname: PublicationLateWrites
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: publication-system, cause: LateWrites}
+            exp_annotations:
+              summary: Rows that were written during a swap are not in the live table.
+              description: The new table is live. Run kubectl get cpub,publicationsets -A to find the publication, and follow the LATE_WRITES runbook.
+              runbook: docs/errors/LATE_WRITES.md
+      - eval_time: 81m
+        alertname: PublicationLateWrites
+        exp_alerts: []
+  - name: a rebuild that is blocked for a moment and cancelled, and one that stays blocked and fails
+    interval: 1m
+    input_series:
+      - series: 'publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", pod="p", state="blocked"}'
+        values: 1x4 0x4 1x29 0x80
+      - series: 'publication_rebuilds_total{job="publication-operator-metrics", namespace="publication-system", pod="p", outcome="Cancelled"}'
+        values: 0x4 1x115
+      - series: 'publication_rebuilds_total{job="publication-operator-metrics", namespace="publication-system", pod="p", outcome="Failed"}'
+        values: 0x39 1x80
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: PublicationRebuildBlocked
+        exp_alerts: []
+      - eval_time: 31m
+        alertname: PublicationRebuildBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: publication-system}
+            exp_annotations:
+              summary: A table rebuild has been blocked for 20 minutes.
+              description: Run kubectl get trebuild -A to find it. Its status.error says what to change.
+              runbook: docs/alerts.md#publicationrebuildblocked
+      - eval_time: 31m
+        alertname: PublicationRebuildFailed
+        exp_alerts: []
+      - eval_time: 41m
+        alertname: PublicationRebuildBlocked
+        exp_alerts: []
+      - eval_time: 41m
+        alertname: PublicationRebuildFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: publication-system}
+            exp_annotations:
+              summary: A table rebuild has failed within the last hour.
+              description: Run kubectl get trebuild -A to find it. Its status.error says why, and whether the new table is live.
+              runbook: docs/alerts.md#publicationrebuildfailed
+      - eval_time: 101m
+        alertname: PublicationRebuildFailed
+        exp_alerts: []

@@ -404,6 +404,18 @@ data:
           ]
         },
         {
+          "id": 50,
+          "type": "timeseries",
+          "title": "Time since the last failure, by cause",
+          "description": "Of the failed publications that still exist.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 16, "x": 8, "y": 44},
+          "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "time() - max by (cause) (publication_failed_newest_timestamp_seconds{namespace=~\"$namespace\", job=~\"$job\"})", "legendFormat": "{{cause}}"}
+          ]
+        },
+        {
           "id": 41,
           "type": "timeseries",
           "title": "Waits for referenced tables",

@@ -52,6 +52,7 @@ struct Counts {
     states: BTreeMap<StateLabels, i64>,
     waiting: BTreeMap<CauseLabel, Waiting>,
     stalled_since: BTreeMap<CauseLabel, Option<i64>>,
+    last_failure: BTreeMap<CauseLabel, Option<i64>>,
 }
 
 impl Census {
@@ -102,7 +103,11 @@ impl Counts {
                 let created = object.metadata.creation_timestamp.as_ref();
                 older(&mut waiting.since, created.map(|at| at.0.as_second()));
             }
-            Some(Outcome::Succeeded | Outcome::Failed) => {}
+            Some(Outcome::Failed) => {
+                let newest = self.last_failure.entry(cause).or_default();
+                *newest = status.completion_time.as_ref().map(|at| at.0.as_second()).max(*newest);
+            }
+            Some(Outcome::Succeeded) => {}
         }
     }
 }
@@ -175,6 +180,9 @@ impl Collector for Census {
         let oldest = waiting().filter_map(|(cause, waiting)| Some((cause.clone(), waiting.since?)));
         let help = "Creation time of the oldest waiting ClusterPublication, in Unix time; absent when there is none.";
         gauges(&mut encoder, ("publication_waiting_oldest_timestamp", help, Some(&Unit::Seconds)), oldest)?;
+        let failed = counts.last_failure.iter().filter_map(|(cause, at)| Some((cause.clone(), (*at)?)));
+        let help = "When the newest failed ClusterPublication ended, by the reason of Ready, in Unix time; absent when there is none.";
+        gauges(&mut encoder, ("publication_failed_newest_timestamp", help, Some(&Unit::Seconds)), failed)?;
         let stalled =
             counts.stalled_since.iter().filter_map(|(cause, since)| Some((cause.clone(), (*since)?)));
         let help = "When the oldest blocked ClusterPublication stalled, by the reason of Ready, in Unix time; absent when none is blocked.";

@@ -123,6 +123,20 @@ fn nothing_is_left_of_an_object_that_is_gone_or_no_longer_waits() {
     assert!(metrics.render().contains("# TYPE publication_objects gauge\n"), "the metric itself stays");
 }
 
+#[test]
+fn the_newest_failure_of_each_cause_is_told() {
+    const NEWEST_FAILED: &str = "publication_failed_newest_timestamp_seconds";
+    let failed = |cause: &str, at: i64| {
+        let ready = condition("Ready", cause, at);
+        let status = json!({"outcome": "Failed", "completionTime": ready["lastTransitionTime"], "conditions": [ready]});
+        object(&format!("o{at}"), 1, &status)
+    };
+    let objects = [failed("Superseded", 300), failed("Superseded", 200), failed("LateWrites", 100)];
+    let wanted = [("LateWrites", 100), ("Superseded", 300)]
+        .map(|(cause, at)| format!("{NEWEST_FAILED}{{cause=\"{cause}\"}} {at}"));
+    assert_eq!(sample(&Metrics::new(census(&objects)).render(), &[NEWEST_FAILED]), wanted);
+}
+
 /// Before the first list an empty cache says nothing of the objects.
 #[test]
 fn a_cache_that_is_not_filled_says_nothing() {

@@ -33,6 +33,9 @@ fn every_object() -> Vec<ClusterPublication> {
     let condition = |kind: &str, reason: &str| json!({"type": kind, "status": "True", "reason": reason, "message": "", "lastTransitionTime": at});
     let mut statuses: Vec<Value> = vec![json!({"phase": "Unheard", "classification": "Unheard"})];
     statuses.push(json!({"outcome": "Succeeded", "dispatchTime": at}));
+    statuses.push(
+        json!({"outcome": "Failed", "completionTime": at, "conditions": [condition("Ready", "LateWrites")]}),
+    );
     statuses.extend(api::Phase::ALL.iter().map(|phase| json!({"phase": phase.as_str()})));
     statuses.extend(Classification::EACH.iter().map(|class| json!({"classification": class.as_str()})));
     statuses.extend(

@@ -6,6 +6,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
+use publication_protocol::types::code::ErrorCode;
 
 type Label = [(&'static str, &'static str); 1];
 
@@ -23,7 +24,7 @@ impl RebuildMetrics {
     }
 
     pub(super) fn register(&self, registry: &mut Registry) {
-        for outcome in ["Succeeded", "Failed"] {
+        for outcome in ["Succeeded", "Failed", "Cancelled"] {
             self.ended.get_or_create(&[("outcome", outcome)]).inc_by(0);
         }
         for state in ["running", "blocked", "paused"] {
@@ -52,9 +53,17 @@ impl RebuildMetrics {
         {
             self.pauses.observe(std::time::Duration::from_millis(ms.unsigned_abs()).as_secs_f64());
         }
-        if old.completion_time.is_none() && new.completion_time.is_some() {
-            let outcome = if new.outcome == Some(Outcome::Succeeded) { "Succeeded" } else { "Failed" };
-            self.ended.get_or_create(&[("outcome", outcome)]).inc();
-        }
+    }
+
+    /// A rebuild has got its last status. One that its deletion has cancelled is no failure.
+    pub(crate) fn ended(&self, status: &TableRebuildStatus, is_deleted: bool) {
+        let is_superseded =
+            status.error.as_ref().is_some_and(|error| error.code == ErrorCode::Superseded.as_str());
+        let outcome = match status.outcome {
+            Some(Outcome::Succeeded) => "Succeeded",
+            _ if is_deleted && is_superseded => "Cancelled",
+            _ => "Failed",
+        };
+        self.ended.get_or_create(&[("outcome", outcome)]).inc();
     }
 }

@@ -81,6 +81,44 @@ spec:
             summary: A table rebuild has been refusing inserts for 2 minutes.
             description: Writers get error 252. Run kubectl get trebuild -A to find it. If no operator runs, run kubectl publication rebuild with --lift.
             {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationrebuildpaused") | nindent 12 }}
+        - alert: PublicationLateWrites
+          {{- /* The range keeps the alert firing if the object is deleted at once. */}}
+          expr: time() - max by (cause) (max_over_time(publication_failed_newest_timestamp_seconds{ {{- $selector }}, cause="LateWrites"}[1h])) < 3600
+          labels:
+            namespace: {{ include "publication-operator.namespace" . | quote }}
+            severity: critical
+          annotations:
+            summary: Rows that were written during a swap are not in the live table.
+            description: The new table is live. Run kubectl get cpub,publicationsets -A to find the publication, and follow the LATE_WRITES runbook.
+            {{- include "publication-operator.runbook" (list $docs "errors/LATE_WRITES.md") | nindent 12 }}
+        - alert: PublicationFailed
+          expr: time() - max by (cause) (max_over_time(publication_failed_newest_timestamp_seconds{ {{- $selector }}, cause!="LateWrites"}[1h])) < 3600
+          labels:
+            namespace: {{ include "publication-operator.namespace" . | quote }}
+            severity: warning
+          annotations:
+            summary: "A publication has failed within the last hour: {{ `{{ $labels.cause }}` }}."
+            description: Run kubectl get cpub,publicationsets -A to find it. The Reason column shows why it has failed.
+            {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationfailed") | nindent 12 }}
+        - alert: PublicationRebuildBlocked
+          expr: max(publication_rebuilds_open{ {{- $selector }}, state="blocked"}) > 0
+          for: 20m
+          labels:
+            namespace: {{ include "publication-operator.namespace" . | quote }}
+            severity: warning
+          annotations:
+            summary: A table rebuild has been blocked for 20 minutes.
+            description: Run kubectl get trebuild -A to find it. Its status.error says what to change.
+            {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationrebuildblocked") | nindent 12 }}
+        - alert: PublicationRebuildFailed
+          expr: sum(increase(publication_rebuilds_total{ {{- $selector }}, outcome="Failed"}[1h])) > 0
+          labels:
+            namespace: {{ include "publication-operator.namespace" . | quote }}
+            severity: warning
+          annotations:
+            summary: A table rebuild has failed within the last hour.
+            description: Run kubectl get trebuild -A to find it. Its status.error says why, and whether the new table is live.
+            {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationrebuildfailed") | nindent 12 }}
         - alert: PublicationStalled
           {{- /* By cause: one that nobody deletes does not hide the next. */}}
           expr: time() - min by (cause) (publication_stalled_oldest_timestamp_seconds{ {{- $selector -}} }) > 1200

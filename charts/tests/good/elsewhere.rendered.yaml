@@ -343,6 +343,43 @@ spec:
             summary: A table rebuild has been refusing inserts for 2 minutes.
             description: Writers get error 252. Run kubectl get trebuild -A to find it. If no operator runs, run kubectl publication rebuild with --lift.
             runbook: docs/alerts.md#publicationrebuildpaused
+        - alert: PublicationLateWrites
+          expr: time() - max by (cause) (max_over_time(publication_failed_newest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", cause="LateWrites"}[1h])) < 3600
+          labels:
+            namespace: "publication-system"
+            severity: critical
+          annotations:
+            summary: Rows that were written during a swap are not in the live table.
+            description: The new table is live. Run kubectl get cpub,publicationsets -A to find the publication, and follow the LATE_WRITES runbook.
+            runbook: docs/errors/LATE_WRITES.md
+        - alert: PublicationFailed
+          expr: time() - max by (cause) (max_over_time(publication_failed_newest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", cause!="LateWrites"}[1h])) < 3600
+          labels:
+            namespace: "publication-system"
+            severity: warning
+          annotations:
+            summary: "A publication has failed within the last hour: {{ $labels.cause }}."
+            description: Run kubectl get cpub,publicationsets -A to find it. The Reason column shows why it has failed.
+            runbook: docs/alerts.md#publicationfailed
+        - alert: PublicationRebuildBlocked
+          expr: max(publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", state="blocked"}) > 0
+          for: 20m
+          labels:
+            namespace: "publication-system"
+            severity: warning
+          annotations:
+            summary: A table rebuild has been blocked for 20 minutes.
+            description: Run kubectl get trebuild -A to find it. Its status.error says what to change.
+            runbook: docs/alerts.md#publicationrebuildblocked
+        - alert: PublicationRebuildFailed
+          expr: sum(increase(publication_rebuilds_total{job="publication-operator-metrics", namespace="publication-system", outcome="Failed"}[1h])) > 0
+          labels:
+            namespace: "publication-system"
+            severity: warning
+          annotations:
+            summary: A table rebuild has failed within the last hour.
+            description: Run kubectl get trebuild -A to find it. Its status.error says why, and whether the new table is live.
+            runbook: docs/alerts.md#publicationrebuildfailed
         - alert: PublicationStalled
           expr: time() - min by (cause) (publication_stalled_oldest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system"}) > 1200
           labels:

@@ -93,6 +93,9 @@ impl<'a> Reporter<'a> {
             events::send(&self.ctx.recorder, self.object, news);
         });
         shared.metrics.rebuilds.changed(shown.as_ref(), Some(&new));
+        if new.completion_time.is_some() && old.is_none_or(|old| old.completion_time.is_none()) {
+            shared.metrics.rebuilds.ended(&new, self.object.metadata.deletion_timestamp.is_some());
+        }
         shared.metrics.rebuild_progress.show(&self.object.metadata, Some(&new));
         self.ctx.shown.set(&uid, Some(new));
         Ok(())
