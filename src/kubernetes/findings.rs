@@ -4,7 +4,7 @@ use super::conditions::{cut, joined};
 use crate::api::{ClusterPublicationStatus, ErrorStatus, MESSAGE_BYTES_MAX, Outcome};
 use publication_protocol::driver::End;
 use publication_protocol::types::code::ErrorCode;
-use publication_protocol::types::finding::Finding;
+use publication_protocol::types::finding::{Finding, Severity};
 
 /// The first finding's code, with everything that was found under it. Whole messages only; what does not fit is counted.
 pub(crate) fn told(findings: &[Finding], bytes_max: usize) -> Option<(ErrorCode, String)> {
@@ -32,7 +32,11 @@ pub(crate) fn is_said(old: &ClusterPublicationStatus, code: ErrorCode, end: End)
 pub(crate) fn remedy(findings: &[Finding], bytes_max: usize) -> Option<String> {
     let first = findings.first()?;
     let mut text = first.remedy?.to_owned();
-    let more = findings.iter().filter(|f| f.code == first.code).filter_map(|f| f.remedy);
+    // The remedy of a warning says that nothing has to be done, which is wrong beside an obstacle.
+    let counts = |other: &&Finding| {
+        other.code == first.code && (other.severity != Severity::Warn || first.severity == Severity::Warn)
+    };
+    let more = findings.iter().filter(counts).filter_map(|other| other.remedy);
     for remedy in more {
         if !text.contains(remedy) && text.len() + 1 + remedy.len() <= bytes_max {
             text.push(' ');

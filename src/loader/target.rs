@@ -4,6 +4,7 @@ use super::definition::Definition;
 use crate::author::{Error, Result, Session, on_each_replica};
 use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::ttl::Ttl;
 use publication_protocol::types::identity::CANDIDATE_INFIX;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -180,6 +181,16 @@ impl Target {
 
     pub(crate) fn sorting_key(&self) -> &str {
         &self.definition.keys[0]
+    }
+
+    /// Says how the table can come to have fewer rows than were loaded.
+    pub(crate) fn losses_of_rows(&self) -> Vec<String> {
+        let of_rows =
+            Ttl::all_in(&self.definition.create_table_query).into_iter().filter(|ttl| ttl.column.is_none());
+        let expiries =
+            of_rows.map(|ttl| format!("The table's TTL ({}) removes the rows that have expired", ttl.sql));
+        let merges = format!("The engine merges rows with the same sorting key ({})", self.sorting_key());
+        expiries.chain(self.merges_rows().then_some(merges)).collect()
     }
 
     pub(crate) fn has_partition_key(&self) -> bool {

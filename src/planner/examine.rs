@@ -1,7 +1,7 @@
 //! Runs the operator's admission for `plan`. No port that writes is ever called here.
 
 use super::assemble::Seen;
-use super::checks;
+use super::{checks, logs};
 use crate::api::{IMPORT_INFIX, PlanMode};
 use crate::clickhouse::{Authority, ReplicaCatalog};
 use crate::cluster_access::checks::Runner;
@@ -75,6 +75,10 @@ impl Examiner {
             seen.notes.extend(findings.iter().filter(is_new).map(|it| Note::of(it, is_unread(*topic, it))));
         }
         seen.notes.extend(checks::notes(&examined, terms, self.mode));
+        if self.mode == PlanMode::BeforeLoad {
+            let missing = logs::finding(&self.runner.connection, &self.intent, &examined.holders).await;
+            seen.notes.extend(missing.map(|finding| Note::of(&finding, false)));
+        }
         if skips && review.bound.is_some() {
             let message = "plan did not look at checks and approval, because of --skip-checks";
             seen.notes.push(Note::plain(Level::Warn, Rule::R1.id(), message.to_owned()));

@@ -3,6 +3,7 @@
 use super::failure::ReadFailure;
 use super::inventory::{Inventory, Replica};
 use super::unread::read_failures;
+use crate::sql::elements::Element;
 use crate::sql::engine::EngineName;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{fingerprint, table_elements, tokenize};
@@ -91,6 +92,8 @@ pub struct PartedTable {
     pub partitions: BTreeMap<String, Parts>,
     /// Digest of its elements and sampling key. Unlike the stored schema digest, it ignores redundant parentheses.
     pub(crate) elements: Option<Digest>,
+    /// What that digest covers, by name.
+    pub(crate) named_elements: Vec<Element>,
     /// The TTLs that delete rows or clear a column.
     pub(crate) ttls: Vec<Ttl>,
 }
@@ -102,6 +105,7 @@ impl PartedTable {
             let [elements, key] = [elements, key].map(|tokens| fingerprint(&without_redundant(&tokens)));
             Canonical::new("elements").text(&elements).text(&key).digest()
         });
+        self.named_elements = Element::all_in(create_query, sampling_key);
         self.ttls = Ttl::all_in(create_query);
     }
 

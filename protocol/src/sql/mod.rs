@@ -3,6 +3,7 @@
 pub mod aliases;
 pub mod data_type;
 pub(crate) mod distributed;
+pub(crate) mod elements;
 pub mod engine;
 pub mod lexer;
 pub mod local;

@@ -17,7 +17,7 @@ pub struct Ttl {
 
 impl Ttl {
     /// Leaves out the rules that only move or recompress parts.
-    pub(crate) fn all_in(create_query: &str) -> Vec<Self> {
+    pub fn all_in(create_query: &str) -> Vec<Self> {
         let Some((elements, clauses)) = from_first_bracket(create_query).and_then(split_arguments) else {
             return Vec::new();
         };

@@ -127,6 +127,7 @@ async fn replicas(connection: &Arc<Connection>, object: &PublicationCluster, see
     seen.notes.extend(settings::differences(connection, seen).await);
     seen.checkup = Some(checkup(connection).await);
     seen.notes.extend(definitions::check(connection).await);
+    seen.notes.extend(super::logs::check(connection, object).await);
     seen.notes.extend(evidence::source(connection).await);
     let activity = ReplicaCatalog::new(Arc::clone(connection)).activity().await;
     seen.notes.extend(profile(seen, &activity));

@@ -8,6 +8,7 @@ mod evidence;
 mod fix;
 mod gather;
 pub mod judge;
+mod logs;
 mod marks;
 pub mod report;
 mod requests;

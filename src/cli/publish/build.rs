@@ -67,6 +67,7 @@ async fn attempt(
         submission.unless_interrupted(check(args, submission, session, query)).await?;
     let name = fresh_name(args, args.terms.is_partial() && !target.is_missing())?;
     let mut spec = Spec { candidate: Some(name.clone()), ..submission.spec.clone() };
+    spec.discard_writes |= args.discard_writes;
     if target.is_missing() {
         // The first partitions are the whole table.
         spec.partitions.clear();
@@ -91,7 +92,6 @@ async fn attempt(
         if !partitions.is_empty() && !target.is_missing() {
             spec.partitions = partitions;
         }
-        spec.discard_writes |= args.discard_writes;
         if !args.options.dry_run {
             // As late as possible, so that a failed load or check changes nothing.
             submission.ask_before_alter(&spec, &widenings).await?;
@@ -236,12 +236,7 @@ async fn load(
         note(&format!("warning: {warning}."));
     }
     note(&format!("Loaded {}.", amount(loaded.rows, "row")));
-    if !loaded.exact {
-        let key = target.sorting_key();
-        note(&format!(
-            "The engine merges rows with the same sorting key ({key}), so the source may have had more."
-        ));
-    }
+    target.losses_of_rows().iter().for_each(|how| note(&format!("{how}, so the source may have had more.")));
     target.check_unaltered(session).await?;
     if let Some(copied) = copied
         && let Some(change) = Content::read(session, target, &listed).await?.change_since(&copied, target)

@@ -12,6 +12,7 @@ mod deletions;
 mod distribution;
 mod first_reads;
 pub(crate) mod leftovers;
+pub(crate) mod logs;
 mod partitions;
 mod parts;
 mod prefixes;

@@ -24,6 +24,7 @@ mod entries;
 mod keeper_queue;
 pub(super) mod leftovers;
 pub(crate) mod local;
+pub(super) mod logs;
 mod orphans;
 pub(super) mod partitions;
 mod preflight;

@@ -5,6 +5,7 @@ pub mod cli;
 pub mod doctor;
 mod error_pages;
 mod first_hour;
+mod messages;
 mod options;
 mod planned;
 pub mod receipts;
@@ -18,6 +19,7 @@ pub const AREA: &[&[Case]] = &[
     doctor::CASES,
     error_pages::CASES,
     first_hour::CASES,
+    messages::CASES,
     options::CASES,
     planned::CASES,
     receipts::CASES,

@@ -239,7 +239,7 @@ impl<'a> Subject<'a> {
         }) || replicas
             .iter()
             .all(|(_, its)| its.target.elements.is_some_and(|it| Some(it) == its.source.elements));
-        let rest = "the order of the columns, their defaults or codecs, or the indices, projections or constraints differ";
+        let rest = || replicas.iter().find_map(|(_, its)| structure::other_element(its));
         // The ids of a twin are the target's own, whatever zone the twin has by now.
         let zone = |its| structure::other_zone(its).filter(|_| self.terms.retention.restores.is_none());
         let Names { target, candidate, .. } = self.names;
@@ -248,7 +248,9 @@ impl<'a> Subject<'a> {
         if named.is_none() && other_ttl.is_some() {
             return other_ttl;
         }
-        let what = named.or_else(|| (!same_schema).then(|| rest.to_owned()))?;
+        let what = named.or_else(|| {
+            (!same_schema).then(|| rest().unwrap_or_else(|| "their definitions differ".to_owned()))
+        })?;
         let message = format!("candidate: {candidate} does not have the structure of {target}: {what}");
         let remedy = if self.terms.retention.restores.is_some() { ALTER_THE_TWIN } else { SAME_STRUCTURE };
         Some(Rule::T2.blocks(ErrorCode::CandidateInvalid, message).remedied(remedy))

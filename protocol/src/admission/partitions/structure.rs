@@ -1,6 +1,7 @@
 //! T-2: differences between the target and the source for which a server refuses REPLACE PARTITION, or misreads the parts after it.
 
 use crate::observation::partitions::{PartedTable, ReplicaPartitions};
+use crate::sql::elements::Element;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{Token, tokenize};
 
@@ -39,6 +40,11 @@ pub(super) fn difference(its: &ReplicaPartitions) -> Option<String> {
         .or(other)
         .or_else(|| spelling(&old, &new))
         .or_else(|| granules(&old, &new, its.fixed_granules))
+}
+
+/// The default, codec, index or other element in which two schemas differ.
+pub(super) fn other_element(its: &ReplicaPartitions) -> Option<String> {
+    Element::first_difference(&its.target.named_elements, &its.source.named_elements)
 }
 
 /// A column whose type names no time zone has that of the session which created the table, and the keys follow it.

@@ -106,7 +106,7 @@ fn projected(
             }
             Some(Outcome::Blocked) | None => None,
         },
-        error: error(&report.findings),
+        error: error(&report.findings, report.end),
         waited_for: facts.waited_for.map(waited_for).or_else(|| old.waited_for.clone()),
         inputs_digest: facts.retry.inputs_digest.clone(),
         last_handled_requested_at: facts.retry.last_handled.clone(),
@@ -219,12 +219,17 @@ fn outcome(end: End) -> Option<Outcome> {
     }
 }
 
-fn error(findings: &[Finding]) -> Option<ErrorStatus> {
+fn error(findings: &[Finding], end: End) -> Option<ErrorStatus> {
+    const CREATE_AGAIN: &str = "The spec is immutable: create it again with the risk and this candidate.";
     let first = findings.first()?;
     let suffix = format!(" ({})", first.rule);
     let (_, text) = told(findings, MESSAGE_BYTES_MAX - suffix.len())?;
     let message = format!("{}{suffix}", cut(&text, MESSAGE_BYTES_MAX - suffix.len()));
-    let remedy = remedy(findings, MESSAGE_BYTES_MAX);
+    let mut remedy = remedy(findings, MESSAGE_BYTES_MAX);
+    if !first.risks.is_empty() && end == End::Stalled {
+        remedy =
+            Some(cut(format!("{CREATE_AGAIN} {}", remedy.unwrap_or_default()).trim_end(), MESSAGE_BYTES_MAX));
+    }
     Some(ErrorStatus { message, remedy, ..error_status(first) })
 }
 
