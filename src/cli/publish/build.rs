@@ -161,7 +161,7 @@ async fn check(
         return Err(file::cannot_evolve());
     }
     let fields = async |target: &Target| match &file {
-        Some(file) => Ok(file.columns(target).await?),
+        Some(file) => Ok(file.columns(target, |doubt| note(&format!("warning: {doubt}."))).await?),
         None => Ok(Query::describe(session, target, query).await?),
     };
     args.table.define(session, &mut target, fields).await?;

@@ -17,7 +17,7 @@ const HEADING: &str = "How the file is written (only with --file)";
 #[command(group = ArgGroup::new("spelling").multiple(true).conflicts_with_all(["candidate", "query", "query_file"])
     .args(["skip_lines", "ignore_column", "decimal_mark", "date_order", "unix_time", "dialect", "null", "keep_spaces", "trim_spaces"]))]
 pub(super) struct Spelling {
-    /// Skip this many lines above the header. Needed only for a title that could be a row.
+    /// Skip this many lines above the header. Needed only if the header is in doubt; 0 says that line 1 is the header.
     #[arg(long, value_name = "N", help_heading = HEADING)]
     skip_lines: Option<u64>,
     /// Leave out this column of the file. Repeatable.
@@ -63,7 +63,7 @@ impl Spelling {
             day_first: is(&self.date_order, "dmy"),
             date_separator: None,
             unix_times: self.unix_time.clone(),
-            skip_lines: self.skip_lines.unwrap_or(0),
+            skip_lines: self.skip_lines,
             ignored: self.ignore_column.clone(),
             nulls: self.null.clone(),
             keeps_spaces: (self.keep_spaces || self.trim_spaces).then_some(self.keep_spaces),

@@ -15,7 +15,7 @@ use std::io::Write;
 
 const DELIMITERS: [u8; 4] = *b",;\t|";
 /// How many lines, and how long a line, may stand above the header.
-const TITLE_LINES_MAX: usize = 30;
+pub(super) const TITLE_LINES_MAX: usize = 30;
 const TITLE_BYTES_MAX: usize = 64 << 10;
 
 /// Where in a field the next byte is.
@@ -31,7 +31,7 @@ enum State {
 }
 
 /// One row, split as ClickHouse would split it. CSV libraries accept broken quotes, and so would misread the row.
-struct Row {
+pub(super) struct Row {
     delimiter: u8,
     /// None for tabs while nothing says whether quotes or backslashes are special.
     escapes: Option<bool>,
@@ -42,7 +42,7 @@ struct Row {
 }
 
 impl Row {
-    fn new(delimiter: u8, escapes: Option<bool>) -> Self {
+    pub(super) fn new(delimiter: u8, escapes: Option<bool>) -> Self {
         Self { delimiter, escapes, text: Vec::new(), ends: Vec::new(), state: State::Start }
     }
 
@@ -53,7 +53,7 @@ impl Row {
     }
 
     /// False if text follows a closing quote.
-    fn push(&mut self, text: &[u8]) -> bool {
+    pub(super) fn push(&mut self, text: &[u8]) -> bool {
         let (quotes, escapes) = (self.escapes == Some(false), self.escapes == Some(true));
         let mut state = self.state;
         for (at, byte) in text.iter().copied().enumerate() {
@@ -79,6 +79,11 @@ impl Row {
         true
     }
 
+    /// Whether the row goes on in the next line.
+    pub(super) fn is_open(&self) -> bool {
+        matches!(self.state, State::Quoted | State::Escape)
+    }
+
     fn fields(&self) -> impl Iterator<Item = &[u8]> {
         (0..self.ends.len() + 1).map(|at| self.field(at))
     }
@@ -98,7 +103,7 @@ impl Row {
         self.delimiter != b',' && self.escapes != Some(true)
     }
 
-    fn names(&self) -> Vec<String> {
+    pub(super) fn names(&self) -> Vec<String> {
         let name = |field: &[u8]| {
             let name = String::from_utf8_lossy(field.trim_ascii());
             if self.escapes == Some(true) {
@@ -122,6 +127,8 @@ struct Table {
     block: Option<Block>,
     /// The columns that the header leaves without a name, unless they are ignored.
     unnamed: Vec<usize>,
+    /// Ends the refusal of a row that does not fit the header, if no existing table has confirmed that header.
+    if_title: String,
 }
 
 /// The current line is the header, or a title above it.
@@ -131,29 +138,25 @@ pub(super) fn layout(lines: Lines, file: &File, header: &mut Header) -> Result<L
     Ok(Layout { format, fields, may_group_digits: table.row.may_group_digits(), rows: Box::new(table) })
 }
 
-/// Reads every row for the columns of a new table. The current line is the header, because no column tells it from a title.
-pub(super) fn guess(lines: Lines, file: &File, mut header: Header) -> Result<Vec<(String, Guess)>> {
-    let escapes = file.escapes.unwrap_or(false);
-    // Among equals the last one counts, which is then the comma.
-    let splits = DELIMITERS.into_iter().rev().filter(|it| !escapes || *it == b'\t').filter_map(|delimiter| {
-        let mut row = Row::new(delimiter, Some(escapes));
-        row.push(lines.current()).then(|| row.names())
-    });
-    let names = splits.max_by_key(Vec::len).unwrap_or_default();
-    if names.first().is_none_or(|name| name.starts_with(|c: char| c.is_ascii_digit() || c == '[')) {
-        return Err(refused(format!(
-            "line {} is not a header. Add a first line that names the columns, or pass --skip-lines",
-            lines.number
-        )));
-    }
+/// Reads every row for the columns of a new table. The current line is the header, which has these names.
+pub(super) fn guess(
+    lines: Lines,
+    names: &[String],
+    file: &File,
+    mut header: Header,
+) -> Result<Vec<(String, Guess)>> {
     let as_text = |name: &String| {
         Column::new(&crate::loader::Field { name: name.clone(), r#type: "String".to_owned() })
     };
     header.columns = names.iter().filter(|name| !name.is_empty()).map(as_text).collect();
+    let line = lines.number;
     let (mut table, _) = table(lines, file, &mut header)?;
     table.block = None;
-    let mut guesses = Vec::from_iter(table.names.iter().map(|name| (name.clone(), Guess::default())));
-    let (point, mut sent) = (if file.decimal_comma == Some(true) { ',' } else { '.' }, Vec::new());
+    table.if_title =
+        format!(". If line {line} is a title, pass --skip-lines with the number of lines above the header");
+    let mut guesses =
+        Vec::from_iter(table.names.iter().map(|name| (name.clone(), Guess::new(file.decimal_comma))));
+    let (escapes, mut sent) = (file.escapes.unwrap_or(false), Vec::new());
     loop {
         sent.clear();
         match table.next(&mut sent)? {
@@ -161,12 +164,18 @@ pub(super) fn guess(lines: Lines, file: &File, mut header: Header) -> Result<Vec
             Step::End => return Ok(guesses.into_iter().filter(|(name, _)| !name.is_empty()).collect()),
             Step::Empty | Step::Bytes => continue,
         }
+        let line = table.lines.number;
         for (at, (field, (_, guess))) in table.row.fields().zip(&mut guesses).enumerate() {
-            let field = table.fields.read(table.lines.number, at, field)?;
+            let field = table.fields.read(line, at, field)?;
             let field = String::from_utf8_lossy(&field);
             let bare = if table.row.delimiter == b'\t' { &field } else { field.trim_ascii() };
             let quoted = bare.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).filter(|_| !escapes);
-            if bare == "\\N" { guess.add_null() } else { guess.add(quoted.unwrap_or(bare), point) }
+            match quoted.unwrap_or(bare) {
+                _ if bare == "\\N" => guess.add_null(),
+                // In quotes, such a word is NULL unless the column is text.
+                value if file.nulls.iter().any(|word| word == value) => guess.add(line, ""),
+                value => guess.add(line, value),
+            }
         }
     }
 }
@@ -200,7 +209,17 @@ fn table(mut lines: Lines, file: &File, header: &mut Header) -> Result<(Table, V
     let locale = Locale::new(&fields, file, row.may_group_digits());
     let unnamed = (0..names.len()).filter(|at| names[*at].is_empty() && !header.ignores("")).collect();
     Ok((
-        Table { lines, header: row.text.clone(), row, unnamed, names, fields: written, locale, block },
+        Table {
+            lines,
+            header: row.text.clone(),
+            row,
+            unnamed,
+            names,
+            fields: written,
+            locale,
+            block,
+            if_title: String::new(),
+        },
         fields,
     ))
 }
@@ -209,11 +228,15 @@ fn is_named_csv(file: &File) -> bool {
     file.path.file_name().is_some_and(|name| name.to_string_lossy().to_lowercase().contains(".csv"))
 }
 
+pub(super) fn delimiters(file: &File) -> impl DoubleEndedIterator<Item = u8> {
+    DELIMITERS.into_iter().filter(|delimiter| file.escapes != Some(true) || *delimiter == b'\t')
+}
+
 /// The current line, split at the delimiter that gives the most known names, and their number.
 fn split(lines: &Lines, file: &File, header: &Header) -> (usize, Row) {
     let escapes = file.escapes.unwrap_or(false);
     let mut best = (0, Row::new(b',', None));
-    for delimiter in DELIMITERS.into_iter().filter(|delimiter| !escapes || *delimiter == b'\t') {
+    for delimiter in delimiters(file) {
         let mut row = Row::new(delimiter, Some(escapes));
         if row.push(lines.current()) && row.state != State::Quoted {
             let known = row.names().iter().filter(|name| header.column(name).is_some()).count();
@@ -248,7 +271,7 @@ fn find_header(lines: &mut Lines, file: &File, header: &mut Header) -> Result<(u
     if !names_few(&row, header) {
         return Ok((first, row));
     }
-    let is_array = lines.current().trim_ascii_start().starts_with(b"[");
+    let is_array = title::is_json_array(lines.current());
     // No message repeats a line, because it may be a row.
     let no_header = format!("line {first} is not a header, because {}", header.takes());
     let mut above = Vec::new();
@@ -278,7 +301,7 @@ fn find_header(lines: &mut Lines, file: &File, header: &mut Header) -> Result<(u
         return Ok((first, row));
     }
     Err(refused(match is_array {
-        true => "it looks like a JSON array. Write one object on each line, as `jq -c '.[]'` does".to_owned(),
+        true => title::JSON_ARRAY.to_owned(),
         false => format!("{no_header}. Add a first line that names the columns"),
     }))
 }
@@ -286,7 +309,7 @@ fn find_header(lines: &mut Lines, file: &File, header: &mut Header) -> Result<(u
 /// A line with a broken or open quote counts as a row, because its fields are unknown.
 fn could_be_row(line: &[u8], names: &Row, file: &File, header: &Header) -> bool {
     let mut row = Row::new(names.delimiter, names.escapes);
-    let is_split = row.push(line) && !matches!(row.state, State::Quoted | State::Escape);
+    let is_split = row.push(line) && !row.is_open();
     !title::names_the_delimiter(line)
         && (!is_split || title::could_be_row(&row.names(), &names.names(), header, file))
 }
@@ -318,7 +341,7 @@ impl Rows for Table {
                     column.unwrap_or_default()
                 )));
             }
-            if !matches!(row.state, State::Quoted | State::Escape) {
+            if !row.is_open() {
                 break;
             }
             row.push(lines.line_end());
@@ -346,9 +369,10 @@ impl Rows for Table {
         }
         if row.ends.len() + 1 != self.names.len() {
             return Err(wrong(&format!(
-                "has {} field(s), but the header has {}. A value that contains the delimiter needs quotes",
+                "has {} field(s), but the header has {}. A value that contains the delimiter needs quotes{}",
                 row.ends.len() + 1,
-                self.names.len()
+                self.names.len(),
+                self.if_title
             )));
         }
         if row.text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&row.text) == self.header {
@@ -357,8 +381,9 @@ impl Rows for Table {
         let is_filled = |at: &&usize| !matches!(row.field(**at).trim_ascii(), b"" | b"\"\"");
         if let Some(at) = self.unnamed.iter().find(is_filled) {
             return Err(wrong(&format!(
-                "has a value in field {}, which has no name in the header. Name that column, or pass --ignore-column ''",
-                at + 1
+                "has a value in field {}, which has no name in the header. Name that column, or pass --ignore-column ''{}",
+                at + 1,
+                self.if_title
             )));
         }
         if !self.locale.is_settled() {
@@ -399,6 +424,7 @@ mod tests {
             locale: Locale::default(),
             block: None,
             unnamed: (1..COLUMNS).collect(),
+            if_title: String::new(),
         };
         let refusal = table.next(&mut Vec::new()).err().expect("a refusal").to_string();
         assert!(refusal.contains("line 1 has a value in field 500000,"), "{refusal}");

@@ -55,11 +55,11 @@ pub(super) fn guess(mut lines: Lines) -> Result<Vec<(String, Guess)>> {
         let mut values = Vec::from_iter(members(lines.current()));
         for (name, guess) in &mut guesses {
             let at = values.iter().position(|(key, _)| key == name);
-            add(guess, at.map_or("null", |at| values.remove(at).1));
+            add(guess, lines.number, at.map_or("null", |at| values.remove(at).1));
         }
         for (key, value) in values {
-            let mut guess = Guess::default();
-            add(&mut guess, value);
+            let mut guess = Guess::new(Some(false));
+            add(&mut guess, lines.number, value);
             if !is_first {
                 guess.add_null();
             }
@@ -70,11 +70,11 @@ pub(super) fn guess(mut lines: Lines) -> Result<Vec<(String, Guess)>> {
     Ok(guesses)
 }
 
-fn add(guess: &mut Guess, value: &str) {
+fn add(guess: &mut Guess, line: u64, value: &str) {
     match value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
-        Some(text) => guess.add_string(text),
+        Some(text) => guess.add_string(line, text),
         None if value == "null" => guess.add_null(),
-        None => guess.add(value, '.'),
+        None => guess.add(line, value),
     }
 }
 

@@ -84,7 +84,7 @@ impl Locale {
 }
 
 /// The first two numbers of a date such as 14.03.2026.
-fn before_the_year(text: &str) -> Option<(u8, u8)> {
+pub(super) fn before_the_year(text: &str) -> Option<(u8, u8)> {
     let [first, second, year] = text.split([' ', 'T']).next()?.split(DATE_SEPARATORS).collect::<Vec<_>>()[..]
     else {
         return None;

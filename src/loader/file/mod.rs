@@ -11,6 +11,7 @@ mod header;
 mod json;
 mod lines;
 mod locale;
+mod new_header;
 mod parquet;
 mod stream;
 mod text;
@@ -48,7 +49,8 @@ pub(crate) struct File {
     pub date_separator: Option<char>,
     /// For a column, or else for all others: the decimal places of its unit of Unix time, such as 3 for milliseconds.
     pub unix_times: Vec<(Option<String>, u32)>,
-    pub skip_lines: u64,
+    /// For a new table, it also says that the next line is the header.
+    pub skip_lines: Option<u64>,
     pub ignored: Vec<String>,
     /// The words that stand for NULL between delimiters.
     pub nulls: Vec<String>,
@@ -89,18 +91,25 @@ impl File {
         Ok(Opened { file: self, meter, content })
     }
 
-    fn guess_columns(&self, header: Header) -> Result<Vec<super::Field>> {
-        let pipe = || {
-            refused(
-                "the types of a new table come from all rows, and a pipe cannot be read twice. Save it as a file, or create the table first",
-            )
-        };
+    fn guess_columns(&self, header: Header) -> Result<Vec<(String, guess::Guess)>> {
+        let lines = self.again(self.skip_lines.unwrap_or(0))?;
+        if is_json(&lines) {
+            return json::guess(lines);
+        }
+        let names = new_header::choose(lines, self)?;
+        delimited::guess(self.again(names.line - 1)?, &names.fields, self, header)
+    }
+
+    /// Opens the text once more, after so many lines.
+    fn again(&self, skipped: u64) -> Result<lines::Lines> {
         let again = self.path.is_file().then(|| stream::open(&self.path, &Arc::default())).transpose()?;
-        let Some(Content::Text(mut lines)) = again else { return Err(pipe()) };
-        lines.skip(self.skip_lines)?;
-        let guesses =
-            if is_json(&lines) { json::guess(lines)? } else { delimited::guess(lines, self, header)? };
-        Ok(guesses.into_iter().map(|(name, guess)| super::Field { name, r#type: guess.r#type() }).collect())
+        let Some(Content::Text(mut lines)) = again else {
+            return Err(refused(
+                "the types of a new table come from all rows, and a pipe cannot be read twice. Save it as a file, or create the table first",
+            ));
+        };
+        lines.skip(skipped)?;
+        Ok(lines)
     }
 
     /// Refuses the options that only CSV and TSV can obey.
@@ -117,16 +126,20 @@ impl File {
 
 impl Opened {
     /// The columns for a new target. A text file is read to its end for them, because its last row may be the one with a postcode.
-    pub(crate) async fn columns(&self, target: &Target) -> Result<Vec<super::Field>> {
+    pub(crate) async fn columns(&self, target: &Target, warn: fn(&str)) -> Result<Vec<super::Field>> {
         let header = Header::new(target, &self.file.ignored);
-        let mut columns = match &self.content {
-            Content::Parquet(parquet) => parquet.columns().collect(),
-            Content::Text(_) => {
-                let (file, header) = (self.file.clone(), Header::new(target, &self.file.ignored));
-                in_thread(move || file.guess_columns(header)).await?
+        if let Content::Parquet(parquet) = &self.content {
+            return Ok(parquet.columns().filter(|column| !header.ignores(&column.name)).collect());
+        }
+        let (file, own_header) = (self.file.clone(), Header::new(target, &self.file.ignored));
+        let guesses = in_thread(move || file.guess_columns(own_header)).await?;
+        let mut columns = Vec::new();
+        for (name, guess) in guesses.into_iter().filter(|(name, _)| !header.ignores(name)) {
+            if let Some(doubt) = guess.doubt(&name, &self.file)? {
+                warn(&doubt);
             }
-        };
-        columns.retain(|column| !header.ignores(&column.name));
+            columns.push(super::Field { name, r#type: guess.r#type() });
+        }
         Ok(columns)
     }
 
@@ -135,7 +148,7 @@ impl Opened {
         let Self { mut file, meter, content } = self;
         let mut header = Header::new(target, &file.ignored);
         let (layout, mut header) = match content {
-            Content::Parquet(_) if file.skip_lines > 0 => {
+            Content::Parquet(_) if file.skip_lines > Some(0) => {
                 return Err(refused("--skip-lines is only for text, but the file is Parquet. Leave it out"));
             }
             Content::Parquet(parquet) => {
@@ -150,7 +163,7 @@ impl Opened {
                             "a pipe that ends early looks like a complete file. Pass --rows or --min-rows, or compress the data",
                         ));
                     }
-                    lines.skip(file.skip_lines)?;
+                    lines.skip(file.skip_lines.unwrap_or(0))?;
                     let layout = match is_json(&lines) {
                         true => {
                             file.check_undelimited("JSON lines")?;

@@ -13,7 +13,9 @@ const OFFSET: &str = "(Z|[+-][01][0-9](:?[0-5][0-9])?)";
 const YEAR_LAST: &str = r"^([0-9]{1,2})[-/.]([0-9]{1,2})[-/.]([0-9]{4})\b";
 /// The end of a number from 100 billion on, which is where spreadsheets begin to shorten numbers.
 const LARGE_EXPONENT: &str = "[0-9.,][eE][+]?0*(1[1-9]|[2-9][0-9])$";
-const MONTHS: &str = "january february march april may june july august september october november december";
+pub(super) const MISSING_WORDS: [&str; 8] = ["null", "nil", "none", "nat", "na", "n/a", "#na", "#n/a"];
+pub(super) const MONTHS: &str =
+    "january february march april may june july august september october november december";
 /// The parameter of a lambda that gets a text which has failed the quick test.
 const UNUSUAL: &str = "_unusual";
 /// The parameter of a lambda that gets such a text in its usual spelling.
@@ -154,7 +156,8 @@ impl Spelling {
             (true, false) => "It is a word for a missing value: write a null instead",
             (false, _) => "It is a word for a missing value: fill it in, or make the column Nullable",
         };
-        let mut advice = vec![("(?i)^(null|nil|none|nat|#?n/?a)$", missing)];
+        let missing_word = format!("(?i)^({})$", MISSING_WORDS.join("|"));
+        let mut advice = vec![(missing_word.as_str(), missing)];
         if matches!(to.kind(), Integer | Decimal) {
             advice.push((
                 LARGE_EXPONENT,

@@ -3,6 +3,15 @@
 use super::{File, Header};
 use publication_protocol::sql::data_type::{Kind, Type};
 
+pub(super) const JSON_ARRAY: &str =
+    "it looks like a JSON array. Write one object on each line, as `jq -c '.[]'` does";
+
+/// A header may begin with a name in brackets, such as `[STRIKE]`.
+pub(super) fn is_json_array(line: &[u8]) -> bool {
+    let inside = line.trim_ascii_start().strip_prefix(b"[").map(<[u8]>::trim_ascii_start);
+    matches!(inside, Some([] | [b'{' | b'[' | b']' | b'"', ..]))
+}
+
 /// Whether this is a line such as `sep=;`, which tells Excel the delimiter.
 pub(super) fn names_the_delimiter(line: &[u8]) -> bool {
     let line = line.strip_prefix(b"\"").and_then(|rest| rest.strip_suffix(b"\"")).unwrap_or(line);

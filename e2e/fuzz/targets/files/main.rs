@@ -32,7 +32,7 @@ libfuzzer_sys::fuzz_target!(|input: &[u8]| {
         day_first: has(2).then_some(true),
         date_separator: None,
         unix_times: Vec::from_iter(has(3).then_some((None, 3))),
-        skip_lines: has(4).into(),
+        skip_lines: has(4).then_some(1),
         ignored: Vec::from_iter(has(5).then(String::new)),
         nulls: Vec::from_iter(has(6).then(|| "NULL".to_owned())),
         keeps_spaces: has(7),

@@ -6,6 +6,7 @@ pub mod doctor;
 mod error_pages;
 mod first_hour;
 mod messages;
+mod new_tables;
 mod options;
 mod planned;
 pub mod receipts;
@@ -20,6 +21,7 @@ pub const AREA: &[&[Case]] = &[
     error_pages::CASES,
     first_hour::CASES,
     messages::CASES,
+    new_tables::CASES,
     options::CASES,
     planned::CASES,
     receipts::CASES,
