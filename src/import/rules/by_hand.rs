@@ -1,6 +1,6 @@
 //! Writes the statements for the objects that an import leaves to the user.
 
-use super::object::Object;
+use super::object::{Kind, Object};
 use super::schema::Schema;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::quoting::{identifier, literal};
@@ -27,7 +27,7 @@ impl Schema<'_> {
         };
         ByHand {
             name: object.name.clone(),
-            reason: format!("{reason}{advice}"),
+            reason: format!("{reason}{advice}{}", self.lone_inserts(object)),
             statements: vec![self.statement(object)],
         }
     }
@@ -89,6 +89,32 @@ impl Schema<'_> {
             }
             false => "",
         };
-        by_hand(&format!("{reason}{shards}{advice}"), statements)
+        by_hand(&format!("{reason}{shards}{advice}{}", self.lone_inserts(object)), statements)
+    }
+
+    /// A materialized view runs only on the server that takes the INSERT, and a table such as a `Join` passes no rows on.
+    fn lone_inserts(&self, view: &Object) -> String {
+        let written = match view.leads_to() {
+            Some((name, _)) if name.database == self.old_database => {
+                self.objects.iter().find(|table| table.name == name.table)
+            }
+            Some(_) => None,
+            None => Some(view),
+        };
+        let is_local = |table: &&Object| {
+            let present = self.namesake(&table.name).map(|present| present.store(self.present));
+            let engine = &present.unwrap_or_else(|| table.store(self.objects)).engine;
+            table.kind(self.objects, &self.surroundings) == Kind::Stored
+                && !engine.is_replicated()
+                && engine != "KeeperMap"
+        };
+        match written.filter(is_local) {
+            Some(table) if view.is_materialized_view() && !view.is_refreshed() && self.replicates => format!(
+                ". Later inserts fill {} only on the replica that takes them, because it is not replicated. \
+                 For the same rows on all replicas, use a replicated table with a dictionary over it",
+                table.name
+            ),
+            _ => String::new(),
+        }
     }
 }
