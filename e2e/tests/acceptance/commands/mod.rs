@@ -5,6 +5,8 @@ pub mod cli;
 pub mod doctor;
 mod error_pages;
 mod first_hour;
+mod messages;
+mod new_tables;
 mod options;
 mod planned;
 pub mod receipts;
@@ -18,6 +20,8 @@ pub const AREA: &[&[Case]] = &[
     doctor::CASES,
     error_pages::CASES,
     first_hour::CASES,
+    messages::CASES,
+    new_tables::CASES,
     options::CASES,
     planned::CASES,
     receipts::CASES,
