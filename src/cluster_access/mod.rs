@@ -261,6 +261,7 @@ pub(crate) fn intent(
         replaces: status.predecessor.and_then(|old| TableUuid::parse(&old.uuid)),
         publishes: status.desired.and_then(|new| TableUuid::parse(&new.uuid)),
         denied: None,
+        delay_round_ms: 0,
     })
 }
 

@@ -55,6 +55,7 @@ pub fn page(code: ErrorCode) -> &'static str {
         ErrorCode::PlacementBlocked => page!("PLACEMENT_BLOCKED"),
         ErrorCode::ReferenceViolated => page!("REFERENCE_VIOLATED"),
         ErrorCode::LateWrites => page!("LATE_WRITES"),
+        ErrorCode::ServersTooSlow => page!("SERVERS_TOO_SLOW"),
     }
 }
 

@@ -114,7 +114,7 @@ pub(crate) fn marked(names: &Names, facts: &PreflightAnswer) -> Option<Finding> 
     let marks = Vec::from_iter(Mark::OF_A_REBUILD.into_iter().chain(delay));
     let mark = own.find_map(|it| marks.iter().find(|mark| mark.is_in(&it.create_query)))?;
     if *mark == Mark::DelayAlways {
-        let settings = Mark::OF_A_SHORT_DELAY.map(Mark::setting).join(", ");
+        let settings = Mark::OF_A_DELAY.map(Mark::setting).join(", ");
         let message = format!(
             "candidate: {} has copied the settings that delay inserts; on every replica, RESET SETTING {settings}",
             names.candidate

@@ -16,7 +16,8 @@ pub struct LocalOrder {
     pub token: CorrelationToken,
 }
 
-/// The right to send one [`LocalOrder`], once. Only a verified CAS creates it, and it expires as in C-12.
+/// The right to send one [`LocalOrder`], once. Only a verified CAS creates it, apart from
+/// [`LocalPermit::to_lift_a_delay`]. It expires as in C-12.
 #[derive(Debug)]
 #[must_use]
 pub struct LocalPermit {
@@ -25,6 +26,11 @@ pub struct LocalPermit {
 }
 
 impl LocalPermit {
+    /// T-6: the CAS that has permitted a delay also lets the same pass take it away. None for any other kind of statement.
+    pub(crate) fn to_lift_a_delay(order: LocalOrder, begun: Now) -> Option<Self> {
+        matches!(order.statement, Local::Settings(..)).then_some(Self { order, begun })
+    }
+
     /// What it allows. A transport renders the SQL from this.
     pub fn order(&self) -> &LocalOrder {
         &self.order

@@ -58,6 +58,8 @@ pub struct Intent {
     pub publishes: Option<TableUuid>,
     /// The platform no longer lets the object publish: nothing begins, and a record that was only prepared is released.
     pub denied: Option<Finding>,
+    /// T-6: a recent [`Report::delay_round_ms`](super::Report::delay_round_ms) of any table of the cluster, or 0.
+    pub delay_round_ms: u64,
 }
 
 impl Intent {

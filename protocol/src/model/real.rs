@@ -226,6 +226,7 @@ pub(crate) fn intent(op: u8, candidate: &str) -> Option<Intent> {
         replaces: TableUuid::parse("ffffffff-ffff-ffff-ffff-ffffffffffff"),
         publishes: TableUuid::parse("ffffffff-ffff-ffff-ffff-ffffffffffff"),
         denied: None,
+        delay_round_ms: 0,
     })
 }
 

@@ -26,21 +26,18 @@ pub enum Mark {
     DelayAnySize,
     /// No insert is refused instead, as it would be on a table with many large parts.
     NeverRefuse,
-    /// An insert sleeps for at least 2 seconds.
-    ShortDelay,
+    /// An insert sleeps for at least so long.
+    #[serde(rename = "shortDelay")]
+    Delay,
     /// It sleeps no longer.
-    ShortDelayLimit,
-    /// The same with 12 seconds, which outlasts the cycle of a Kafka table.
-    LongDelay,
-    LongDelayLimit,
+    #[serde(rename = "shortDelayLimit")]
+    DelayLimit,
 }
 
 impl Mark {
     pub(crate) const OF_A_REBUILD: [Self; 4] = [Self::Pause, Self::Numbering, Self::Hold, Self::Compact];
-    pub(crate) const OF_A_SHORT_DELAY: [Self; 5] =
-        [Self::DelayAlways, Self::DelayAnySize, Self::NeverRefuse, Self::ShortDelay, Self::ShortDelayLimit];
-    pub(crate) const OF_A_LONG_DELAY: [Self; 5] =
-        [Self::DelayAlways, Self::DelayAnySize, Self::NeverRefuse, Self::LongDelay, Self::LongDelayLimit];
+    pub(crate) const OF_A_DELAY: [Self; 5] =
+        [Self::DelayAlways, Self::DelayAnySize, Self::NeverRefuse, Self::Delay, Self::DelayLimit];
     /// An old table has one of these until it has passed its audit. The second stays where the first could not be set (Y-8).
     pub const OF_AN_UNAUDITED_TABLE: [Self; 2] = [Self::Numbering, Self::Pause];
 
@@ -54,12 +51,12 @@ impl Mark {
             Self::DelayAlways => "parts_to_delay_insert",
             Self::DelayAnySize => "max_avg_part_size_for_too_many_parts",
             Self::NeverRefuse => "parts_to_throw_insert",
-            Self::ShortDelay | Self::LongDelay => "min_delay_to_insert_ms",
-            Self::ShortDelayLimit | Self::LongDelayLimit => "max_delay_to_insert",
+            Self::Delay => "min_delay_to_insert_ms",
+            Self::DelayLimit => "max_delay_to_insert",
         }
     }
 
-    /// Its value, as SQL.
+    /// Its value, as SQL, in the shortest delay.
     pub fn value(self) -> &'static str {
         match self {
             Self::Pause | Self::Hold => "'0'",
@@ -70,10 +67,30 @@ impl Mark {
             Self::DelayAlways => "'01'",
             Self::DelayAnySize => "'00'",
             Self::NeverRefuse => "'02147483647'",
-            Self::ShortDelay => "'02000'",
-            Self::ShortDelayLimit => "'02'",
-            Self::LongDelay => "'012000'",
-            Self::LongDelayLimit => "'012'",
+            Self::Delay => "'02000'",
+            Self::DelayLimit => "'02'",
+        }
+    }
+
+    /// Its value in a delay of so many seconds.
+    pub(crate) fn value_for(self, seconds: u64) -> String {
+        match self {
+            Self::Delay => format!("'0{seconds}000'"),
+            Self::DelayLimit => format!("'0{seconds}'"),
+            _ => self.value().to_owned(),
+        }
+    }
+
+    /// As this definition would have it. The marks of a delay depend on its length.
+    fn text_in(self, definition: &str) -> String {
+        let start = match self {
+            Self::Delay | Self::DelayLimit => format!("{} = '0", self.setting()),
+            _ => return self.text(),
+        };
+        let digits = definition.split_once(&start).and_then(|(_, rest)| rest.split_once('\''));
+        match digits {
+            Some((digits, _)) if digits.parse::<u64>().is_ok() => format!("{start}{digits}'"),
+            _ => self.text(),
         }
     }
 
@@ -100,7 +117,8 @@ impl Mark {
     /// A definition without the marks. `index_granularity` is always there, so a mark is never the only setting.
     pub(crate) fn strip(definition: &str) -> String {
         Self::VARIANTS.iter().fold(definition.to_owned(), |rest, mark| {
-            rest.replace(&format!(", {}", mark.text()), "").replace(&format!("{}, ", mark.text()), "")
+            let text = mark.text_in(&rest);
+            rest.replace(&format!(", {text}"), "").replace(&format!("{text}, "), "")
         })
     }
 }
@@ -134,5 +152,18 @@ mod tests {
             [(true, false); 2]
         );
         assert_eq!(Mark::Pause.value_in(&own).as_deref(), Some("0"));
+    }
+
+    // proves: T-6
+    #[test]
+    fn a_delay_of_any_length_is_a_mark() {
+        let plain = "MergeTree ORDER BY a SETTINGS index_granularity = 8";
+        for seconds in [2, 7, 30] {
+            let marks =
+                Mark::OF_A_DELAY.map(|mark| format!("{} = {}", mark.setting(), mark.value_for(seconds)));
+            assert_eq!(Mark::strip(&format!("{plain}, {}", marks.join(", "))), plain);
+        }
+        let own = format!("{plain}, min_delay_to_insert_ms = '0', max_delay_to_insert = '7'");
+        assert_eq!(Mark::strip(&own), own);
     }
 }

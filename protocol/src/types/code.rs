@@ -67,6 +67,8 @@ pub enum ErrorCode {
     ReferenceViolated,
     /// The new rows are live, but somebody wrote to the old ones meanwhile (G-7, T-6).
     LateWrites,
+    /// A delay of the inserts ran out before the REPLACE (T-6).
+    ServersTooSlow,
 }
 
 impl ErrorCode {
@@ -99,6 +101,6 @@ mod tests {
             let squeezed = code.as_str().replace('_', "").to_lowercase();
             assert_eq!(squeezed, code.reason().to_lowercase());
         }
-        assert_eq!(ErrorCode::ALL.len(), 41);
+        assert_eq!(ErrorCode::ALL.len(), 42);
     }
 }

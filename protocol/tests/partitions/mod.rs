@@ -1,5 +1,6 @@
 //! T: publications of partitions, over the real driver. The tests read the tables, and count how often each was replaced.
 
+mod busy;
 mod faults;
 mod servers;
 mod sets;

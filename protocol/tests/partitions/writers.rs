@@ -48,10 +48,27 @@ struct Insert {
     sleep_ms: u64,
 }
 
-struct Clients {
+/// What keeps the servers busy, beside the seeded inserts.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Load {
+    /// Three clients insert into the other partition without a break, and each insert takes so long.
+    pub batch_ms: Option<u64>,
+    /// Each call of the operator takes so much longer.
+    pub read_ms: u64,
+    pub statement_ms: u64,
+    /// Now and then a read takes seconds.
+    pub has_stalls: bool,
+    /// It happens when the first delay has been set.
+    pub under_the_delay: Option<fn(&Servers)>,
+}
+
+pub struct Clients {
     rng: ChaCha8Rng,
+    load: Load,
+    /// The milliseconds of each delay that was set.
+    pub delays: Vec<u64>,
     /// The target's settings on each replica.
-    settings: [BTreeMap<&'static str, String>; 2],
+    pub settings: [BTreeMap<&'static str, String>; 2],
     calls: u32,
     /// At these calls an insert into the replaced partition begins.
     planned: Vec<u32>,
@@ -61,13 +78,46 @@ struct Clients {
 }
 
 /// Each call of the operator takes time, in which the clients go on.
-struct Busy {
-    servers: Servers,
+pub struct Busy {
+    pub servers: Servers,
     clients: Mutex<Clients>,
 }
 
+impl Clients {
+    fn sleep_ms(&self, replica: usize) -> u64 {
+        let delay = self.settings[replica].get("min_delay_to_insert_ms");
+        delay.map_or(0, |ms| ms.trim_matches('\'').parse().expect("a number"))
+    }
+
+    fn begin_batch(&mut self, replica: usize, began_ms: u64, took_ms: u64) {
+        let (row, sleep_ms) = (format!("batch{replica}-{began_ms}").leak(), self.sleep_ms(replica));
+        let ends_ms = began_ms + sleep_ms + took_ms;
+        self.under_way.push(Insert { replica, partition: "z", row, began_ms, ends_ms, sleep_ms });
+    }
+}
+
 impl Busy {
-    fn clients(&self) -> MutexGuard<'_, Clients> {
+    pub fn new(rng: ChaCha8Rng, planned: Vec<u32>, load: Load) -> Self {
+        let servers = Servers::new(1);
+        let mut clients = Clients {
+            rng,
+            load,
+            delays: Vec::new(),
+            settings: Default::default(),
+            calls: 0,
+            planned,
+            under_way: Vec::new(),
+            stored: Vec::new(),
+        };
+        if let Some(batch_ms) = load.batch_ms {
+            servers.world.advance(batch_ms);
+            let now_ms = servers.world.lock().now.boot_ms;
+            (0..3).for_each(|at| clients.begin_batch(at as usize % 2, now_ms - at * batch_ms / 3, batch_ms));
+        }
+        Self { servers, clients: Mutex::new(clients) }
+    }
+
+    pub fn clients(&self) -> MutexGuard<'_, Clients> {
         self.clients.lock().expect("no panic while locked")
     }
 
@@ -75,23 +125,23 @@ impl Busy {
         self.servers.world.lock().now.boot_ms
     }
 
-    /// Only a read is ever slow. A REPLACE that arrives late is a stated risk.
+    /// Only a read ever stalls. A REPLACE that arrives late is a stated risk.
     fn call(&self, is_read: bool) {
         let (now_ms, clients) = (self.now_ms(), &mut *self.clients());
         clients.calls += 1;
         let begins = [clients.planned.contains(&clients.calls), clients.rng.random_ratio(1, 12)];
         for (partition, _) in PARTITIONS.into_iter().zip(begins).filter(|(_, begins)| *begins) {
             let replica = clients.rng.random_range(0..2);
-            let delay = clients.settings[replica].get("min_delay_to_insert_ms");
-            let sleep_ms: u64 = delay.map_or(0, |ms| ms.trim_matches('\'').parse().expect("a number"));
+            let sleep_ms = clients.sleep_ms(replica);
             let longest_ms = if partition == "a" { 1_500 } else { 200 };
             let ends_ms =
                 now_ms + sleep_ms + clients.rng.random_range(0..longest_ms) / clients.rng.random_range(1..4);
             let row = format!("row{}", clients.calls).leak();
             clients.under_way.push(Insert { replica, partition, row, began_ms: now_ms, ends_ms, sleep_ms });
         }
-        let longest_ms = if is_read && clients.rng.random_ratio(1, 15) { 4_000 } else { 40 };
-        let took_ms = clients.rng.random_range(1..longest_ms);
+        let Load { read_ms, statement_ms, has_stalls, .. } = clients.load;
+        let longest_ms = if is_read && has_stalls && clients.rng.random_ratio(1, 15) { 4_000 } else { 40 };
+        let took_ms = clients.rng.random_range(1..longest_ms) + if is_read { read_ms } else { statement_ms };
         self.wait(clients, took_ms);
     }
 
@@ -101,7 +151,7 @@ impl Busy {
         clients
             .under_way
             .iter_mut()
-            .filter(|it| it.began_ms + it.sleep_ms <= now_ms)
+            .filter(|it| it.began_ms + it.sleep_ms <= now_ms && !it.row.starts_with("batch"))
             .for_each(|it| it.ends_ms = now_ms);
         self.wait(clients, 0);
     }
@@ -110,10 +160,21 @@ impl Busy {
         self.servers.world.advance(ms);
         let (now_ms, is_early) =
             (self.now_ms(), self.servers.world.phase().is_none_or(|it| it == Phase::Prepared));
-        for insert in clients.under_way.extract_if(.., |it| it.ends_ms <= now_ms) {
+        while let Some(at) = clients.under_way.iter().position(|insert| insert.ends_ms <= now_ms) {
+            let insert = clients.under_way.remove(at);
+            if let Some(batch_ms) = clients.load.batch_ms.filter(|_| insert.row.starts_with("batch")) {
+                clients.begin_batch(insert.replica, insert.ends_ms, batch_ms);
+            }
             self.servers.insert(OLD, insert.partition, insert.row);
             clients.stored.push((format!("{}:{}", insert.partition, insert.row), is_early));
         }
+    }
+
+    /// One pass, and the pause that it asks for. None if it has crashed.
+    pub fn pass_and_pause(&self, intent: &Intent, tracker: &mut Tracker) -> Option<Report> {
+        let report = self.pass(intent, tracker)?;
+        self.wait(&mut self.clients(), if let Requeue::AfterMs(ms) = report.requeue { ms } else { 1 });
+        Some(report)
     }
 
     fn pass(&self, intent: &Intent, tracker: &mut Tracker) -> Option<Report> {
@@ -142,12 +203,14 @@ impl FakeCatalog for Busy {
     async fn activity(&self) -> ActivityAnswer {
         self.call(true);
         let (mut answer, now_ms) = (self.servers.activity().await, self.now_ms());
-        for insert in &self.clients().under_way {
+        let clients = self.clients();
+        for insert in &clients.under_way {
             answer.replicas[insert.replica].queries.push(RunningQuery {
                 id: insert.row.into(),
                 head: format!("INSERT INTO db.{TARGET} FORMAT Native"),
                 progress: QueryProgress {
                     elapsed_ms: now_ms - insert.began_ms,
+                    read_ms: clients.load.read_ms,
                     has_slept: insert.sleep_ms > 0,
                     ..QueryProgress::default()
                 },
@@ -227,11 +290,16 @@ impl Ddl for Busy {
                 continue;
             };
             let clients = &mut *self.clients();
-            let (is_answered, arrives) = (clients.rng.random_ratio(19, 20), clients.rng.random::<bool>());
-            let own = &mut clients.settings[position(&permit.order().server)];
+            let is_answered = !clients.load.has_stalls || clients.rng.random_ratio(19, 20);
+            let (replica, arrives) = (position(&permit.order().server), clients.rng.random::<bool>());
+            let own = &mut clients.settings[replica];
             for (mark, value) in settings.iter().filter(|_| is_answered || arrives) {
                 own.remove(mark.setting());
                 own.extend(value.clone().map(|value| (mark.setting(), value)));
+            }
+            if replica == 1 && clients.sleep_ms(replica) > 0 {
+                clients.delays.push(clients.sleep_ms(replica));
+                clients.load.under_the_delay.take().into_iter().for_each(|happen| happen(&self.servers));
             }
             outcomes.push(if is_answered { LocalOutcome::Done } else { LocalOutcome::Unknown });
         }
@@ -239,35 +307,37 @@ impl Ddl for Busy {
     }
 }
 
+/// The usual publication, with no option set.
+pub fn guarded() -> Intent {
+    let mut object = usual();
+    object.terms.refuses_writes = true;
+    object.terms.retention = Retention::asked(None, None);
+    Intent { terms: object.terms, ..object.intent }
+}
+
 /// Gives the code of the publication, or None if it has succeeded.
 fn race(seed: u64) -> Option<ErrorCode> {
-    let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut object = usual();
-    (object.terms.refuses_writes, object.terms.discards_writes) = (true, rng.random_ratio(1, 3));
-    object.terms.retention = Retention::asked(None, None);
-    let (intent, servers) = (Intent { terms: object.terms, ..object.intent }, Servers::new(1));
+    let (mut rng, mut intent) = (ChaCha8Rng::seed_from_u64(seed), guarded());
+    intent.terms.discards_writes = rng.random_ratio(1, 3);
     let planned = Vec::from_iter((0..rng.random_range(0..4)).map(|_| rng.random_range(1..50)));
     let crash = rng.random_range(0..120);
-    servers.world.lock().faults.insert(crash, Fault::CrashAfter);
-    let clients = Clients {
-        rng,
-        settings: Default::default(),
-        calls: 0,
-        planned,
-        under_way: Vec::new(),
-        stored: Vec::new(),
+    let slower_ms = if rng.random_ratio(1, 4) { rng.random_range(0..600) } else { 0 };
+    let load = Load {
+        batch_ms: rng.random_ratio(1, 4).then(|| rng.random_range(500..5_000)),
+        read_ms: slower_ms,
+        statement_ms: slower_ms,
+        has_stalls: true,
+        under_the_delay: None,
     };
-    let (busy, mut tracker) = (Busy { servers, clients: Mutex::new(clients) }, Tracker::default());
+    let (busy, mut tracker) = (Busy::new(rng, planned, load), Tracker::default());
+    busy.servers.world.lock().faults.insert(crash, Fault::CrashAfter);
     let mut last = None;
     // A statement of the cleanup that is lost with its operator needs a verdict, which other tests cover.
     let is_replaced = || busy.servers.world.phases().iter().any(|it| it == "RETIRE_DISPATCHING");
     for _ in 0..200 {
-        let report = busy.pass(&intent, &mut tracker);
-        match &report {
-            None => tracker = Tracker::default(),
-            Some(Report { requeue, .. }) => {
-                busy.wait(&mut busy.clients(), if let Requeue::AfterMs(ms) = requeue { *ms } else { 1 });
-            }
+        let report = busy.pass_and_pause(&intent, &mut tracker);
+        if report.is_none() {
+            tracker = Tracker::default();
         }
         last = report.or(last);
         if last.as_ref().is_some_and(|it| matches!(it.end, End::Succeeded | End::Failed)) {

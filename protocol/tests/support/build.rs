@@ -140,6 +140,7 @@ pub fn intent_of(uid: &str, names: Names) -> Intent {
         replaces: None,
         publishes: None,
         denied: None,
+        delay_round_ms: 0,
     }
 }
 

@@ -32,7 +32,8 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
     let reads = [sql::permissions_and_queries(), sql::queued(), sql::forwarders()];
     let mut stack = Stack::read(connection, endpoint, &reads).await?;
     let mut its = ReplicaActivity::idle(stack.server.clone());
-    let (values, queries): (Vec<String>, Vec<_>) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
+    let (values, read_ms, queries): (Vec<String>, u64, Vec<_>) =
+        stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     its.settings = DDL_SETTINGS.iter().map(|(name, _)| (*name).to_owned()).zip(values).collect();
     for (
         id,
@@ -43,7 +44,8 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
         (elapsed_ms, is_flush, awaits_flush, has_slept, ignores_delay),
     ) in queries
     {
-        let progress = QueryProgress { elapsed_ms, is_flush, awaits_flush, has_slept, ignores_delay };
+        let progress =
+            QueryProgress { elapsed_ms, read_ms, is_flush, awaits_flush, has_slept, ignores_delay };
         its.queries.push(RunningQuery { id, user, database, head, function, progress });
     }
     for (database, table, id) in stack.rows()? {

@@ -26,14 +26,17 @@ pub(super) fn called() -> String {
     format!("extract(toValidUTF8(query), {})", literal(&format!(r"(?i)\bFUNCTION\s+{REMOTE_CALL}")))
 }
 
-/// One row, with the values of [`DDL_SETTINGS`] and the running queries that may write. `system.settings` would list all the other
-/// settings first.
+/// One row, with the values of [`DDL_SETTINGS`], the milliseconds that this read has run, and the running queries that may write.
+/// `system.settings` would list all the other settings first.
 pub(in crate::clickhouse) fn permissions_and_queries() -> Inner {
+    const MAY_WRITE: &str =
+        "query_kind IN ('Insert', 'AsyncInsertFlush', 'Create', 'Alter', 'Update', 'Delete')";
     let values = DDL_SETTINGS.map(|(name, _)| format!("toString(toUInt64(getSetting({})))", literal(name)));
     Inner(format!(
-        "SELECT [{}], groupArray((toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
-         toValidUTF8(substring({HEAD}, 1, 2048)), {}, {PROGRESS})) \
-         FROM system.processes WHERE query_kind IN ('Insert', 'AsyncInsertFlush', 'Create', 'Alter', 'Update', 'Delete')",
+        "SELECT [{}], toUInt32(maxIf(elapsed, query_id = queryID()) * 1000), \
+         groupArrayIf((toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
+         toValidUTF8(substring({HEAD}, 1, 2048)), {}, {PROGRESS}), {MAY_WRITE}) \
+         FROM system.processes WHERE {MAY_WRITE} OR query_id = queryID()",
         values.join(", "),
         called(),
     ))

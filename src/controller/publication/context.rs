@@ -1,6 +1,7 @@
 //! The state of the ClusterPublication controller.
 
 use super::check_runs::CheckRuns;
+use super::delay_rounds::DelayRounds;
 use super::scheduling::concurrency::ConcurrencyLimiter;
 use super::scheduling::pending_releases::PendingReleases;
 use super::scheduling::turns::JustEnded;
@@ -30,6 +31,7 @@ pub(crate) struct Context {
     pub(super) just_ended: JustEnded,
     pub(super) limiter: ConcurrencyLimiter,
     pub(super) check_runs: CheckRuns,
+    pub(super) delay_rounds: DelayRounds,
     /// When the limiter last put off the object's reconcile, by the wall clock.
     pub(super) put_off_ms: PerObject<u64>,
 }
@@ -46,6 +48,7 @@ impl Context {
             just_ended: JustEnded::default(),
             limiter: ConcurrencyLimiter::default(),
             check_runs: CheckRuns::default(),
+            delay_rounds: DelayRounds::default(),
             put_off_ms: PerObject::default(),
             shared,
         }

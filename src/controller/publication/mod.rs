@@ -4,6 +4,7 @@
 mod check_runs;
 mod context;
 pub(super) mod controller;
+mod delay_rounds;
 mod events;
 mod excuses;
 pub(crate) mod expiry;

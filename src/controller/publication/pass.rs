@@ -50,6 +50,9 @@ pub(super) async fn account_for(
     let each = if of_tables.is_empty() { std::slice::from_ref(whole) } else { of_tables };
     for (table, conclusion) in subject.tables().iter().zip(each) {
         super::retention::tell_upkeep(table, ctx, conclusion);
+        if let Some(took_ms) = conclusion.report.delay_round_ms {
+            ctx.delay_rounds.note(&table.cluster, took_ms, now().boot_ms);
+        }
         if let Some(stored) = &conclusion.report.stored {
             ctx.shared.served_waits.note(&table.cluster, &stored.record);
         }
@@ -78,7 +81,7 @@ async fn attempt(
         return Ok(queued);
     }
     let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
-    let mut request = request(input, operation);
+    let mut request = request(input, ctx, operation);
     if input.object.spec.rebuild.is_some() {
         let Intent { root, owner, names, .. } = &operation.intent;
         let read = Authority::new(Arc::clone(&connection)).read_all(&rebuild_key(*root, names)).await;
@@ -138,10 +141,11 @@ pub(super) fn start_checks(
     }
 }
 
-pub(super) fn request<'a>(input: &'a Input, operation: &Operation) -> Request<'a> {
+pub(super) fn request<'a>(input: &'a Input, ctx: &Context, operation: &Operation) -> Request<'a> {
+    let delay_round_ms = ctx.delay_rounds.of(&input.cluster, now().boot_ms);
     Request {
         object: &input.state,
-        intent: operation.intent.clone(),
+        intent: Intent { delay_round_ms, ..operation.intent.clone() },
         inputs_digest: input.digest(&operation.cluster),
     }
 }

@@ -86,7 +86,9 @@ pub async fn own_settings(s: &mut Stage) -> Result<()> {
     }
     let before = s.on_first(ENGINES).await?;
     let publication = s.publication(1).candidate("orders__part_1").with(json!({"partitions": ["0"]}));
-    let set = s.env.rule(s.fault(Fault::HoldAnswer, StatementKind::Alter).containing("'02000'"))?;
+    let set = s
+        .env
+        .rule(s.fault(Fault::HoldAnswer, StatementKind::Alter).containing("min_delay_to_insert_ms ="))?;
     s.env.publish(&publication).await?;
     set.reached(1, SOON).await?;
     s.env.operator(0)?.kill9().await?;

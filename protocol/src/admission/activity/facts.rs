@@ -79,6 +79,8 @@ pub struct RunningQuery {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct QueryProgress {
     pub elapsed_ms: u64,
+    /// For how long the read itself had run on the server when it measured that.
+    pub read_ms: u64,
     /// It writes a batch of asynchronous inserts.
     pub is_flush: bool,
     /// It has queued an asynchronous insert, and writes nothing itself.

@@ -79,6 +79,7 @@ impl RecordName {
             replaces: None,
             publishes: None,
             denied: None,
+            delay_round_ms: 0,
         }
     }
 }

@@ -22,34 +22,39 @@ use crate::types::rule::Rule;
 use crate::types::server_error::ACCESS_DENIED;
 
 /// For how long each new insert sleeps.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub(crate) enum Length {
-    #[default]
-    Short,
-    Long,
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Length {
+    seconds: u64,
 }
 
 impl Length {
-    pub(crate) fn ms(self) -> u64 {
-        match self {
-            Self::Short => 2_000,
-            Self::Long => 12_000,
-        }
+    pub(crate) const SHORTEST: Self = Self { seconds: 2 };
+    /// Many clients give up an insert after this time.
+    const LONGEST: Self = Self { seconds: 30 };
+
+    /// The shortest that lasts for so long, or else the longest.
+    pub(crate) fn covering(ms: u64) -> Self {
+        Self { seconds: ms.div_ceil(1_000) }.clamp(Self::SHORTEST, Self::LONGEST)
     }
 
-    fn marks(self) -> [Mark; 5] {
-        match self {
-            Self::Short => Mark::OF_A_SHORT_DELAY,
-            Self::Long => Mark::OF_A_LONG_DELAY,
-        }
+    pub(crate) fn ms(self) -> u64 {
+        self.seconds * 1_000
+    }
+}
+
+impl Default for Length {
+    fn default() -> Self {
+        Self::SHORTEST
     }
 }
 
 /// What the driver knows of the writers, beside the record.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Writers {
-    /// Of the delay that is in force, or else of the next one.
+    /// Of the next delay.
     pub(crate) length: Length,
+    /// The same if the twin has to be linked again under it.
+    pub(crate) length_to_relink: Length,
     /// The twin was linked again under the delay that is in force.
     pub(crate) has_relinked: bool,
     /// The author has waived the earlier writes, so a later one does not call the publication off.
@@ -123,13 +128,13 @@ impl Replacement<'_> {
         let replace = self.replace(servers, groups)?;
         let must_relink = was_written || (late.is_some() && !self.writers.has_relinked);
         if !guard.delayed {
-            let length = if must_relink { Length::Long } else { self.writers.length };
+            let length = if must_relink { self.writers.length_to_relink } else { self.writers.length };
             return Ok(Some(self.delay(guard, length, &Vec::from_iter(replicas().copied()))));
         }
         if let Some((replica, _)) = replicas().find(|it| !shows(it, Mark::DelayAlways)) {
             let message =
                 format!("{} does not delay the inserts into {} yet", self.name_of(replica), self.target());
-            return Err(Rule::T6.waits(ErrorCode::DependentsPresent, message).into());
+            return Err(Rule::T6.waits(ErrorCode::ServersTooSlow, message).into());
         }
         let relink =
             || self.write(Partial { stage: PartialStep::CreatingTwin, ..self.partial.clone() }, Vec::new());
@@ -198,17 +203,17 @@ impl Replacement<'_> {
             guard.paused.extend(
                 (may_pause && its.target_is_empty && !Mark::Pause.is_in(engine)).then(|| server.clone()),
             );
-            for mark in marks_of(&guard, replica, Length::Short) {
+            for mark in marks_of(&guard, replica) {
                 if let Some(own) = mark.own_value_in(engine) {
                     guard.own_settings.entry(server.clone()).or_default().insert(mark, own);
                 }
             }
         }
         let set = |replica: &Replica| {
-            let marks = marks_of(&guard, replica, length).into_iter();
+            let marks = marks_of(&guard, replica).into_iter();
             Local::Settings(
                 self.table(self.target()),
-                marks.map(|mark| (mark, Some(mark.value().to_owned()))).collect(),
+                marks.map(|mark| (mark, Some(mark.value_for(length.seconds)))).collect(),
             )
         };
         let statements = self.on_each(&Vec::from_iter(&self.record.payload.inventory.replicas), set);
@@ -227,7 +232,7 @@ impl Replacement<'_> {
             };
             Local::Settings(
                 self.table(self.target()),
-                marks_of(&guard, replica, Length::Short).into_iter().map(own).collect(),
+                marks_of(&guard, replica).into_iter().map(own).collect(),
             )
         };
         let statements = self.on_each(&Vec::from_iter(&self.record.payload.inventory.replicas), reset);
@@ -282,14 +287,13 @@ impl Replacement<'_> {
 /// For how long this write's statements make the inserts sleep. None unless it sets a delay.
 pub(crate) fn delay_of(write: &Write) -> Option<Length> {
     let Local::Settings(_, settings) = &write.orders.first()?.statement else { return None };
-    let sets = |mark: &Mark| settings.contains(&(*mark, Some(mark.value().to_owned())));
-    [Length::Short, Length::Long].into_iter().find(|length| length.marks().iter().all(sets))
+    let sets = |mark: Mark, seconds| settings.contains(&(mark, Some(mark.value_for(seconds))));
+    let seconds = (Length::SHORTEST.seconds..=Length::LONGEST.seconds)
+        .find(|seconds| Mark::OF_A_DELAY.into_iter().all(|mark| sets(mark, *seconds)))?;
+    Some(Length { seconds })
 }
 
-fn marks_of(guard: &Guard, replica: &Replica, length: Length) -> Vec<Mark> {
-    length
-        .marks()
-        .into_iter()
-        .chain(guard.paused.contains(&replica.server_uuid).then_some(Mark::Pause))
-        .collect()
+fn marks_of(guard: &Guard, replica: &Replica) -> Vec<Mark> {
+    let pause = guard.paused.contains(&replica.server_uuid).then_some(Mark::Pause);
+    Mark::OF_A_DELAY.into_iter().chain(pause).collect()
 }

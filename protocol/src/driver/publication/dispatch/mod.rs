@@ -2,6 +2,7 @@
 //! answer. Nothing is sent unless the write of the record is verified.
 
 pub(super) mod delay;
+mod delay_length;
 pub(super) mod last_check;
 pub(super) mod partitions;
 pub(super) mod queue_check;

@@ -1,8 +1,9 @@
 //! The reads and writes of a publication that replaces partitions (T-3 to T-6). `strategy/partitions/` decides them.
 
-use super::delay::{DelayStep, InForce, out_of_time, try_later, unacknowledged};
+use super::delay::{DelayStep, InForce, Tries, try_later, unacknowledged};
+use super::send::Sending;
 use crate::authority::Write;
-use crate::authority::local::LocalOutcome;
+use crate::authority::local::{LocalOutcome, LocalPermit};
 use crate::driver::examination::{Answer, Read};
 use crate::driver::publication::{After, End, Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::observation::replicas::ReplicasAnswer;
@@ -52,6 +53,7 @@ impl Replacing {
         if let Some(why) = pass.delay.given_up.take() {
             return Some(try_later(pass, why));
         }
+        pass.delay.reads_began_ms = tick.now.boot_ms;
         let look =
             Self { stored: stored.clone(), awaits: Awaited::Replicas, replicas: ReplicasAnswer::default() };
         Some(Stage::Replacing(look).asks(PortCall::replicas(ask)))
@@ -104,15 +106,18 @@ impl Replacing {
                 }
             }
             (Awaited::Writers { asked_ms }, PortAnswer::Examined(Answer::Activity(activity))) => {
-                match pass.delay.is_quiet(&stored.record, &activity, asked_ms, tick.now.boot_ms)? {
+                let (tries, now_ms) = (&mut pass.retries.delay_tries, tick.now.boot_ms);
+                let is_quiet = pass.delay.is_quiet(tries, &stored.record, &activity, asked_ms, now_ms);
+                note_the_round(pass, tick);
+                match is_quiet? {
                     true => (Awaited::Parts, PortCall::Partitions(replacement.ask())),
                     false => writers(),
                 }
             }
             (Awaited::Parts, PortAnswer::Partitions(answer)) => {
-                if matches!(&pass.delay.step, DelayStep::On(delay) if replacement.needs_quiet() && !delay.has_time(tick.now.boot_ms))
-                {
-                    return Err(out_of_time().into());
+                if replacement.needs_quiet() {
+                    note_the_round(pass, tick);
+                    pass.delay.check_time(&mut pass.retries.delay_tries, tick.now.boot_ms)?;
                 }
                 let write = replacement.decide(&self.replicas, &answer)?;
                 return Ok(store(pass, stored, write, tick));
@@ -125,12 +130,31 @@ impl Replacing {
 
 /// The caller adds the set's revert, which borrows from the pass.
 fn replacement<'a>(pass: &Pass, stored: &'a StoredRecord, tick: &'a Tick) -> Option<Replacement<'a>> {
+    let estimate =
+        pass.delay.estimate(pass.retries.delay_tries, pass.intent.delay_round_ms, tick.now.boot_ms);
     let writers = Writers {
-        length: pass.delay.length(pass.retries.delays_given_up),
+        length: estimate.length(),
+        length_to_relink: estimate.length_to_relink(),
         has_relinked: matches!(&pass.delay.step, DelayStep::On(delay) if delay.has_relinked),
         are_discarded: pass.intent.terms.discards_writes,
     };
     Some(Replacement::of(&stored.record, tick.now, &tick.random)?.among(writers))
+}
+
+fn note_the_round(pass: &mut Pass, tick: &Tick) {
+    pass.report.delay_round_ms = pass.delay.round_ms(tick.now.boot_ms).or(pass.report.delay_round_ms);
+}
+
+/// The record cannot be written, as when Keeper is down. A delay that this pass has set is taken away all the same, and the pass
+/// then ends with `why`. A process that may have lost its lease leaves that to the next leader, which may have set its own delay.
+pub(super) fn lift_unrecorded(pass: &mut Pass, why: Finding, tick: &Tick) -> Then {
+    let undo = std::mem::take(&mut pass.delay.undo);
+    let Some(stored) = pass.seen_record.clone().filter(|_| !undo.is_empty() && !tick.stopping) else {
+        return why.into();
+    };
+    pass.delay.step = DelayStep::LiftingUnrecorded(why);
+    let permits = undo.into_iter().filter_map(|order| LocalPermit::to_lift_a_delay(order, tick.now));
+    Sending::local(stored, permits.collect())
 }
 
 /// Takes the delay away, also while the cluster is suspended or the process is stopping. With `why`, the pass ends afterwards.
@@ -150,8 +174,12 @@ pub(super) fn sent(
 ) -> Option<Then> {
     let revert = pass.set.revert().cloned();
     let replacement = replacement(pass, stored, tick)?.under(revert.as_ref());
-    match pass.delay.step {
+    match pass.delay.step.clone() {
         DelayStep::Setting { length, began_ms } => {
+            // A `Replicated` database cannot alter a table without Keeper.
+            if stored.record.extension.database.is_none() {
+                pass.delay.undo = replacement.lift().orders;
+            }
             if let Some(why) = unacknowledged(&stored.record, outcomes, "set") {
                 let Some(refused) = replacement.refused_delay(outcomes) else {
                     return Some(lift(pass, stored, Some(why), tick));
@@ -162,8 +190,10 @@ pub(super) fn sent(
             pass.delay.step = DelayStep::On(InForce::new(length, began_ms, tick.now.boot_ms));
             return None;
         }
+        DelayStep::LiftingUnrecorded(why) => return Some(why.into()),
         DelayStep::Lifting => {
             pass.delay.step = DelayStep::Off;
+            pass.delay.undo.clear();
             return Some(match unacknowledged(&stored.record, outcomes, "take away") {
                 Some(why) => try_later(pass, why),
                 None => Then::write(stored, replacement.lifted(), After::Local),
@@ -205,7 +235,7 @@ fn store(pass: &mut Pass, stored: &StoredRecord, write: Write, tick: &Tick) -> T
             });
         }
         (DelayStep::On(delay), Some(PartialStep::FillingTwin)) => delay.has_relinked = true,
-        (_, Some(PartialStep::Replacing)) => pass.retries.delays_given_up = 0,
+        (_, Some(PartialStep::Replacing)) => pass.retries.delay_tries = Tries::default(),
         _ => {}
     }
     if record.phase == Phase::Abandoned {

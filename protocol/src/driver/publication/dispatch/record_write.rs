@@ -1,8 +1,9 @@
 //! One compare-and-swap of the record, and what its result leads to.
 
-use crate::authority::{PendingCas, Unverified, Verified, Write};
+use crate::authority::{MutationOutcome, PendingCas, Unverified, Verified, Write};
 use crate::driver::cas;
 use crate::driver::publication::admit::{moving, prepare};
+use crate::driver::publication::dispatch::partitions::lift_unrecorded;
 use crate::driver::publication::dispatch::send::Sending;
 use crate::driver::publication::in_set::gates;
 use crate::driver::publication::in_set::other_set::OtherSet;
@@ -114,6 +115,12 @@ impl Writing {
     }
 
     pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
+        // A record that can be read and differs is another pass's, and so is any delay of the inserts (T-6).
+        let is_unreachable = match &reply {
+            PortAnswer::Mutated(answer) => answer.outcome != MutationOutcome::Conflict,
+            PortAnswer::Exact(read) => read.is_none(),
+            _ => false,
+        };
         let result = match reply {
             PortAnswer::Mutated(answer) if !self.is_acknowledged => {
                 let Err(why) = answer.acknowledged() else { return self.read_back() };
@@ -129,7 +136,10 @@ impl Writing {
         match (self.after, result) {
             (_, Err(Unverified::NotSentOnce)) => Then::halt(),
             (After::Cleared { aborts }, result) => OtherSet::cleared(pass, aborts && result.is_ok()),
-            (_, Err(why)) => unwritten(why).map_or_else(Then::halt, Then::from),
+            (_, Err(why)) => match unwritten(why) {
+                Some(why) if is_unreachable => lift_unrecorded(pass, why, tick),
+                why => why.map_or_else(Then::halt, Then::from),
+            },
             (after, Ok(verified)) => written(pass, verified, after, tick),
         }
     }

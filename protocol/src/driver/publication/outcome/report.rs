@@ -83,6 +83,8 @@ pub struct Report {
     pub candidate: Option<GenerationIdentity>,
     /// By replica that answered.
     pub server_versions: BTreeMap<ServerUuid, String>,
+    /// T-6: how long it took to set a delay of the inserts and to read the tables under it.
+    pub delay_round_ms: Option<u64>,
     /// When to look again.
     pub requeue: Requeue,
     /// For the next pass.
@@ -125,6 +127,7 @@ impl Report {
             target: None,
             candidate: None,
             server_versions: BTreeMap::new(),
+            delay_round_ms: None,
             requeue: Requeue::Never,
             memory: Memory::default(),
         }

@@ -37,8 +37,8 @@ pub struct Retries {
     pub(crate) foreign: Option<crate::driver::publication::admit::owner::Watched>,
     /// G-7: the writes that may still reach the old table.
     pub(crate) earlier_writes: crate::driver::publication::observe::old_table::EarlierWrites,
-    /// T-6: how often a delay of the inserts was given up since the last REPLACE.
-    pub(crate) delays_given_up: u32,
+    /// T-6: the delays of the inserts that were given up since the last REPLACE.
+    pub(crate) delay_tries: crate::driver::publication::dispatch::delay::Tries,
     /// the server of each statement that a repair is sending.
     pub(crate) repair_servers: Vec<ServerUuid>,
     /// the last error code with which each server answered a repair.
