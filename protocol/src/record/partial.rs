@@ -36,6 +36,9 @@ pub struct Partial {
     /// The partitions go back to the twin's rows, and the twin is the source (S-4).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reverts: bool,
+    /// In a revert, a second twin. It gets the partitions that the revert replaces, if they may have been written to (T-6).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) second_twin: Option<Twin>,
     /// What may be on its way to the servers.
     pub(crate) stage: PartialStep,
     /// One for each replica group. Empty from COMMITTED on.
@@ -126,6 +129,16 @@ impl Partial {
     /// The twin, once it is known to hold the old partitions on every replica.
     pub fn verified_twin(&self) -> Option<&Twin> {
         self.twin.as_ref().filter(|twin| !twin.identities.is_empty())
+    }
+
+    /// The twin that keeps what the next REPLACE removes. In a revert the first twin is the source.
+    pub(crate) fn keeping_twin(&self) -> Option<&Twin> {
+        if self.reverts { self.second_twin.as_ref() } else { self.twin.as_ref() }
+    }
+
+    pub(crate) fn with_keeping_twin(mut self, twin: Twin) -> Self {
+        *(if self.reverts { &mut self.second_twin } else { &mut self.twin }) = Some(twin);
+        self
     }
 
     /// Whether the target may still have the settings that delay its inserts (T-6).
@@ -223,7 +236,7 @@ impl Record {
             && self.payload.predecessor.is_some()
             && self.extension.retention.seconds.is_none()
             && !partial.partitions.is_empty()
-            && partial.twin.iter().all(|twin| is_twin(&twin.name))
+            && partial.twin.iter().chain(&partial.second_twin).all(|twin| is_twin(&twin.name))
             && partial.groups.iter().all(|group| group.marks.len() == partial.partitions.len());
         if valid { Ok(()) } else { Err(RecordError::Malformed("partial")) }
     }

@@ -139,6 +139,22 @@ impl Record {
         }
     }
 
+    /// Where the revert of a set has left the rows that were written to its partitions (T-6).
+    pub(crate) fn hidden_by_revert(&self, operation: Digest) -> Option<Finding> {
+        const REMEDY: &str = "That table also has the rows of the candidate. Pick the later ones by their time or key, and insert them into the live table if you need them. Then drop that table.";
+        let reverts = self.extension.partial.as_ref().is_some_and(|partial| partial.reverts);
+        let late = self.extension.late_writes.filter(|_| reverts && self.operation == operation)?;
+        let kept = self.retained_twin()?;
+        let erased =
+            if late == LateWrites::Kept { "" } else { ", and a write is lost, which system.query_log names" };
+        let message = format!(
+            "the set was reverted, but rows may have been written to the partitions of {} since they were replaced{erased}. The rows that are no longer live stay until you run {}",
+            self.payload.names.target,
+            self.drop_statement(&kept)
+        );
+        Some(Rule::T6.blocks(ErrorCode::OutcomeUnknown, message).remedied(REMEDY))
+    }
+
     /// What a person runs to give up a retained table.
     pub(crate) fn drop_statement(&self, kept: &Retained) -> String {
         let names = &self.payload.names;

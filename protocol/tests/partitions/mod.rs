@@ -2,6 +2,7 @@
 
 mod busy;
 mod faults;
+mod reverts;
 mod servers;
 mod sets;
 mod updates;

@@ -103,6 +103,8 @@ pub struct State {
     /// How often each partition of the target was replaced, by shard.
     pub replaced: BTreeMap<(usize, String), u32>,
     pub ungranted: bool,
+    /// No sync succeeds once a partition of the target has been replaced.
+    pub lags_after_a_replace: bool,
     /// Every partition of the target has an unfinished mutation.
     pub mutating: bool,
     /// The tables show a plain engine, and the target's first part is still on disk.
@@ -353,7 +355,9 @@ impl FakeCatalog for Servers {
     }
 
     async fn sync(&self, asks: &[SyncAsk]) -> Vec<LocalOutcome> {
+        let has_replaced = !self.state().replaced.is_empty();
         let outcome = |ask: &SyncAsk| match self.named(position(&ask.server), &ask.table.table) {
+            _ if has_replaced && self.state().lags_after_a_replace => LocalOutcome::Failed(159),
             None => LocalOutcome::Failed(60),
             Some(table) if self.state().stale.contains_key(&(table, position(&ask.server))) => {
                 LocalOutcome::Failed(159)

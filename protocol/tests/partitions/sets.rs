@@ -55,7 +55,7 @@ fn run(servers: &Servers) -> Report {
     pass(servers)
 }
 
-fn revert(servers: &Servers) {
+pub fn revert(servers: &Servers) {
     let (w, memory) = (Worker::new(&servers.world), &mut Memory::default());
     let ports = verdict::Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
     let found = block_on(inspect(&slot_name(), DEADLINES, memory, &ports));

@@ -20,6 +20,7 @@ use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::ports::{Ddl, Order, SendOutcome};
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::reconcile::reconcile;
+use publication_protocol::driver::set::{self, SetTracker};
 use publication_protocol::driver::{End, ObjectState, Report, Requeue, Tracker};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
@@ -74,7 +75,7 @@ pub struct Clients {
     planned: Vec<u32>,
     under_way: Vec<Insert>,
     /// Each as `partition:row`, and whether that was before the record was dispatched.
-    stored: Vec<(String, bool)>,
+    pub stored: Vec<(String, bool)>,
 }
 
 /// Each call of the operator takes time, in which the clients go on.
@@ -175,6 +176,25 @@ impl Busy {
         let report = self.pass(intent, tracker)?;
         self.wait(&mut self.clients(), if let Requeue::AfterMs(ms) = report.requeue { ms } else { 1 });
         Some(report)
+    }
+
+    /// The same for a set that has only this table.
+    pub fn pass_of_a_set(&self, intent: &Intent, tracker: &mut SetTracker) -> Option<Report> {
+        let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::new(&self.servers.world) };
+        let witnessed = self.servers.world.lock().witnesses.get(&worker.uid).copied();
+        let ports =
+            Ports { control: &worker, catalog: self, ddl: self, owners: &worker, environment: &worker };
+        let (object, intent) = (&ObjectState::default(), Intent { witnessed, ..intent.clone() });
+        let requests = vec![Request { object, intent, inputs_digest: String::new() }];
+        let report = set::reconcile(requests, tracker, &ports, || None, |_, _| {}).now_or_never()?.set.report;
+        self.wait(&mut self.clients(), if let Requeue::AfterMs(ms) = report.requeue { ms } else { 1 });
+        Some(report)
+    }
+
+    /// An insert into the replaced partition begins at each of these calls, which count from now.
+    pub fn plan(&self, calls: &[u32]) {
+        let clients = &mut *self.clients();
+        clients.planned = Vec::from_iter(calls.iter().map(|call| clients.calls + call));
     }
 
     fn pass(&self, intent: &Intent, tracker: &mut Tracker) -> Option<Report> {

@@ -15,7 +15,9 @@ use crate::wait::Wait;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Api, ResourceExt};
 use publication_protocol::record::{Direction, Ending, StoredRecord};
+use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::phase::Phase;
+use publication_protocol::types::rule::Rule;
 use std::time::{Duration, Instant};
 
 /// How long the publication gets to show an end that the record has already.
@@ -93,7 +95,10 @@ impl Following<'_> {
                 Some(object) if recent && !object.is_finished() => {
                     Seen::Running("waiting for the status".to_owned())
                 }
-                _ => Seen::Ended(End::of(ending, self.direction)),
+                object => Seen::Ended(match object.and_then(hidden_rows).filter(|_| reverts) {
+                    Some(message) => End::RowsHidden(message),
+                    None => End::of(ending, self.direction),
+                }),
             });
         }
         let blocked = match publication {
@@ -160,6 +165,14 @@ impl Following<'_> {
             .map(|object| object.status.as_ref()?.conditions.iter().find(|it| it.type_ == kind));
         Ok(now.filter(|now| before != Some(*now)).map(|now| format!("{}: {}", now.reason, now.message)))
     }
+}
+
+/// What the status says of rows that were written to partitions before their set was reverted (T-6).
+fn hidden_rows(object: ClusterPublication) -> Option<String> {
+    let error = object.status?.error?;
+    let is_about_them =
+        error.code == ErrorCode::OutcomeUnknown.as_str() && error.rule.as_deref() == Some(Rule::T6.id());
+    is_about_them.then_some(error.message)
 }
 
 fn find(conditions: &[Condition], kind: ConditionType) -> Option<&Condition> {

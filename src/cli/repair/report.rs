@@ -45,6 +45,8 @@ struct Step {
 pub(super) enum End {
     Finished,
     Reverted,
+    /// A set is reverted, and rows that were written to its partitions may no longer be live.
+    RowsHidden(String),
     /// Another verdict ended the operation the other way.
     Overruled(String),
     Refused(String),
@@ -71,7 +73,7 @@ impl End {
     pub(super) fn exit_code(&self) -> u8 {
         match self {
             Self::Finished | Self::Reverted => 0,
-            Self::Overruled(_) | Self::Refused(_) | Self::NotConfirmed(_) => 1,
+            Self::RowsHidden(_) | Self::Overruled(_) | Self::Refused(_) | Self::NotConfirmed(_) => 1,
             Self::NotFinished(_) => 2,
             Self::Blocked(_) => 4,
         }
@@ -153,6 +155,7 @@ pub(super) fn ending(answer: &Answer) -> String {
             let kept = answer.new_table_kept_as.as_ref().map(kept).unwrap_or_default();
             format!("Reverted: no replica serves the new table.{kept}")
         }
+        Some(End::RowsHidden(why)) => format!("Rows are hidden: {why}\nSee docs/guides/sets.md"),
         Some(End::Overruled(why)) => format!("Overruled by another verdict: {why}"),
         Some(End::Refused(why)) => {
             format!("Refused, and nothing was changed: {why}\nSee docs/operations/recovery.md")

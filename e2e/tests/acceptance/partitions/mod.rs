@@ -27,6 +27,7 @@ pub const AREA: &[&[Case]] = &[CASES];
 
 const CASES: &[Case] = &[
     case("partitions_in_a_set", 2, |s| Box::pin(sets::in_a_set(s))),
+    case("partitions_written_before_a_revert", 2, |s| Box::pin(sets::written_before_a_revert(s))),
     case("partitions_bad_input", 2, |s| Box::pin(bad_input(s))),
     case("partitions_publish_and_roll_back", 2, |s| Box::pin(publish_and_roll_back(s))).by_default(),
     case("partitions_lagging_replica", 2, |s| Box::pin(faults::lagging_replica(s))),

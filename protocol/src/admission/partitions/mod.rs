@@ -189,6 +189,7 @@ impl<'a> Subject<'a> {
             retain_seconds: self.retain_seconds(),
             twin: None,
             reverts: false,
+            second_twin: None,
             stage: PartialStep::Idle,
             groups,
             repeats: 0,

@@ -80,7 +80,15 @@ impl Pass {
             }
             all.push(self.tables[at].conclude(report, asked.get(at), &objects, tick));
         }
-        let report = self.report(outcome, &all, alone, tick);
+        let mut report = self.report(outcome, &all, alone, tick);
+        if report.end == End::Failed {
+            // Whichever table somebody has reverted, its status names the rows that the revert has hidden.
+            let hidden =
+                |table: &Table| table.known.as_ref()?.record.hidden_by_revert(table.intent.operation);
+            for report in all.iter_mut().map(|table| &mut table.report).chain([&mut report]) {
+                report.findings.splice(..0, self.tables.iter().filter_map(hidden));
+            }
+        }
         let shown = self.shown().and_then(|at| self.tables[at].known.clone());
         let moves: usize = all.iter().map(|table| table.move_writes).sum();
         let passed =

@@ -66,9 +66,9 @@ impl Replacement<'_> {
         Self { writers, ..self }
     }
 
-    /// None if writes are not guarded. A person who reverts a set takes them back too.
+    /// None if writes are not guarded, and while a revert settles the last REPLACE from the candidate.
     pub(super) fn guard(&self) -> Option<&Guard> {
-        self.partial.guard.as_ref().filter(|_| !self.is_reverting())
+        self.partial.guard.as_ref().filter(|_| self.revert.is_none() || self.partial.reverts)
     }
 
     /// Whether the next write sets the delay, or sends a REPLACE under it.
@@ -108,7 +108,8 @@ impl Replacement<'_> {
         if is_replaced(self.partial) {
             // An ALTER without an answer may have arrived after the one that undid it.
             let is_delayed = guard.delayed || replicas().any(|it| shows(it, Mark::DelayAlways));
-            let published = guard.published.or_else(|| self.published(groups).filter(|_| guard.delayed));
+            let is_known = guard.delayed && !self.partial.reverts;
+            let published = guard.published.or_else(|| self.published(groups).filter(|_| is_known));
             return Ok(is_delayed.then(|| self.lift_with(Guard { published, ..guard.clone() })));
         }
         let was_written = self.was_written(groups);
@@ -127,6 +128,12 @@ impl Replacement<'_> {
         // No writer has to sleep for a statement that cannot be sent.
         let replace = self.replace(servers, groups)?;
         let must_relink = was_written || (late.is_some() && !self.writers.has_relinked);
+        let relink =
+            || self.write(Partial { stage: PartialStep::CreatingTwin, ..self.partial.clone() }, Vec::new());
+        if must_relink && self.partial.keeping_twin().is_none() {
+            // The second twin of a revert would copy the settings of the delay.
+            return Ok(Some(if guard.delayed { self.lift() } else { relink() }));
+        }
         if !guard.delayed {
             let length = if must_relink { self.writers.length_to_relink } else { self.writers.length };
             return Ok(Some(self.delay(guard, length, &Vec::from_iter(replicas().copied()))));
@@ -136,8 +143,6 @@ impl Replacement<'_> {
                 format!("{} does not delay the inserts into {} yet", self.name_of(replica), self.target());
             return Err(Rule::T6.waits(ErrorCode::ServersTooSlow, message).into());
         }
-        let relink =
-            || self.write(Partial { stage: PartialStep::CreatingTwin, ..self.partial.clone() }, Vec::new());
         Ok(Some(if must_relink { relink() } else { replace }))
     }
 

@@ -131,7 +131,7 @@ impl<'a> Replacement<'a> {
     /// The names that every replica is asked about.
     pub(crate) fn names(&self) -> Vec<String> {
         let mut names = self.record.all_names();
-        names.extend(self.partial.twin.as_ref().map(|twin| twin.name.clone()));
+        names.extend(self.partial.twin.iter().chain(&self.partial.second_twin).map(|twin| twin.name.clone()));
         if let PartialStep::RenamingTwin(next) | PartialStep::Fencing(next) = &self.partial.stage {
             names.push(next.clone());
         }
@@ -181,7 +181,7 @@ impl<'a> Replacement<'a> {
             finding: Rule::T4.blocks(ErrorCode::OutcomeUnknown, format!("{}: {message}", cause.as_str())),
         };
         let odd = states.iter().find(|(_, state)| **state != ReplicaState::Pending);
-        let odd = odd.filter(|_| !(self.is_reverting() && self.has_target(replicas)));
+        let odd = odd.filter(|_| !(self.is_reverting() && self.has_target(&renamed)));
         let stop = drift.map(|drift| unknown(Cause::InventoryDrift, drift.0)).or_else(|| {
             let (server, state) = odd?;
             let replica = self.record.payload.inventory.name_of_server(server);
@@ -222,7 +222,7 @@ impl<'a> Replacement<'a> {
 
     /// The replicas that must catch up before their parts are read.
     pub(crate) fn syncs(&self) -> Vec<SyncAsk> {
-        let table = match (&self.partial.stage, &self.partial.twin) {
+        let table = match (&self.partial.stage, self.partial.keeping_twin()) {
             (PartialStep::CreatingTwin | PartialStep::Judging(_), _) => self.target(),
             (PartialStep::Idle, _) if replace::is_replaced(self.partial) && !self.is_delayed() => {
                 self.target()
@@ -256,7 +256,7 @@ impl<'a> Replacement<'a> {
     pub(crate) fn ask(&self) -> PartitionAsk {
         let mut ask = PartitionAsk::new(&self.record.payload.names, &self.partial.partitions);
         (ask.source, ask.zones) = (self.source().to_owned(), false);
-        ask.twin = self.partial.twin.as_ref().filter(|_| !self.partial.reverts).map(|twin| twin.name.clone());
+        ask.twin = self.partial.keeping_twin().map(|twin| twin.name.clone());
         ask.links = matches!(self.partial.stage, PartialStep::Replacing | PartialStep::Judging(_));
         let has_replaced =
             self.partial.groups.iter().flat_map(|group| &group.marks).any(|mark| mark.replaced);

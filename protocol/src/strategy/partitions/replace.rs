@@ -246,6 +246,10 @@ impl Replacement<'_> {
                 }
             }
         }
+        if self.partial.second_twin.is_some() {
+            // The target has all rows of the first twin again.
+            return self.withdraw(replicas, None);
+        }
         if self.partial.reverts {
             return Ok(self.abandon());
         }

@@ -1,9 +1,12 @@
 //! T-5, S-4: a set is reverted. The partitions that were replaced are replaced once more, by the same rules, from the twin.
+//!
+//! If they may have been written to since, a second twin gets them first, and is retained in the place of the first (T-6).
 
 use super::{Groups, Replacement, Stop, Write, identity};
+use crate::admission::partitions::{highest_blocks, mark};
 use crate::observation::inventory::Replica;
 use crate::observation::replicas::ReplicasAnswer;
-use crate::record::{Mark, Partial, PartialStep, VerdictNote};
+use crate::record::{LateWrites, Mark, Partial, PartialStep, VerdictNote};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
@@ -41,7 +44,13 @@ impl<'a> Replacement<'a> {
         }
         let mut partial =
             Partial { reverts: true, stage: PartialStep::Idle, repeats: 0, ..self.partial.clone() };
-        for (group, (_, replicas)) in partial.groups.iter_mut().zip(groups) {
+        let ids = &self.partial.partitions;
+        let present = Vec::from_iter(
+            groups.iter().map(|(_, replicas)| Vec::from_iter(ids.iter().map(|id| mark(replicas, id)))),
+        );
+        let published = partial.guard.as_mut().and_then(|guard| guard.published.take());
+        let is_unwritten = published == Some(highest_blocks(ids, present.iter().map(Vec::as_slice)));
+        for ((group, (_, replicas)), present) in partial.groups.iter_mut().zip(groups).zip(present) {
             if group.marks.iter().any(|mark| mark.replaced)
                 && let Err(stop) = self.has_twin(servers, replicas.iter().map(|(replica, _)| *replica))
             {
@@ -50,12 +59,17 @@ impl<'a> Replacement<'a> {
             let twins = replicas.iter().map(|(_, its)| &its.twin);
             let fullest = twins.max_by_key(|twin| twin.partitions.values().map(|it| it.rows).sum::<u64>());
             group.source = fullest?.version();
-            group
-                .marks
-                .iter_mut()
-                .for_each(|mark| *mark = Mark { replaced: !mark.replaced, ..Mark::default() });
+            for (mark, present) in group.marks.iter_mut().zip(present) {
+                // Without a block number, any row of the partition counts as a write.
+                *mark = match mark.replaced {
+                    true if is_unwritten => present,
+                    was_replaced => Mark { replaced: !was_replaced, ..Mark::default() },
+                };
+            }
         }
         let mut write = self.write(partial, Vec::new());
+        // The late rows that the twin has kept become live again.
+        write.record.extension.late_writes.take_if(|late| *late == LateWrites::Kept);
         write.record.note_once(verdict, self.now.wall_ms);
         Some(Ok(write))
     }

@@ -42,7 +42,7 @@ impl Replacement<'_> {
 
     /// Creates the twin where it is missing, and fills it once every replica has it.
     pub(super) fn create_twin(&self, servers: &ReplicasAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
-        let twin = match &self.partial.twin {
+        let twin = match self.partial.keeping_twin() {
             Some(twin) => twin.clone(),
             None => Twin {
                 name: self.fresh_twin(),
@@ -51,7 +51,7 @@ impl Replacement<'_> {
             },
         };
         let lacking = self.lacking(servers, &twin.name);
-        let partial = match (lacking.first(), &self.partial.twin) {
+        let partial = match (lacking.first(), self.partial.keeping_twin()) {
             (None, _) => return self.fill_twin(servers, groups),
             (Some(replica), Some(_)) => self.repeating(
                 UNCHANGED,
@@ -70,13 +70,16 @@ impl Replacement<'_> {
             }
         };
         let statements = self.on_each(&lacking, create);
-        Ok(self.write(Partial { stage: PartialStep::CreatingTwin, twin: Some(twin), ..partial }, statements))
+        Ok(self.write(
+            Partial { stage: PartialStep::CreatingTwin, ..partial }.with_keeping_twin(twin),
+            statements,
+        ))
     }
 
     /// Every replica of the target has just caught up, so any of them has the old rows.
     fn fill_twin(&self, servers: &ReplicasAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
         let mut partial = self.partial.clone();
-        let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
+        let twin = self.partial.keeping_twin().ok_or_else(no_twin)?;
         let mut statements = Vec::new();
         for (next, (_, replicas)) in partial.groups.iter_mut().zip(groups) {
             for (replica, its) in replicas {
@@ -113,16 +116,13 @@ impl Replacement<'_> {
         replicas: &ReplicasAnswer,
         next: Option<&String>,
     ) -> Result<Write, Stop> {
-        let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
+        let twin = self.partial.keeping_twin().ok_or_else(no_twin)?;
         let name = next.cloned().unwrap_or_else(|| self.fresh_twin());
         let lacking = self.lacking(replicas, &name);
         let partial = match (lacking.first(), next) {
             (None, _) => {
-                let twin = Some(Twin { name, ..twin.clone() });
-                return Ok(self.write(
-                    Partial { stage: PartialStep::CheckingTwin, twin, ..self.partial.clone() },
-                    Vec::new(),
-                ));
+                let partial = Partial { stage: PartialStep::CheckingTwin, ..self.partial.clone() };
+                return Ok(self.write(partial.with_keeping_twin(Twin { name, ..twin.clone() }), Vec::new()));
             }
             (Some(replica), Some(_)) => self.repeating(
                 UNCHANGED,
@@ -136,13 +136,17 @@ impl Replacement<'_> {
 
     /// Every replica of the twin has the rows that the target had, unless merges have removed some from the target too.
     pub(super) fn verify_twin(&self, servers: &ReplicasAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
-        let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
+        let twin = self.partial.keeping_twin().ok_or_else(no_twin)?;
         for (group, replicas) in groups {
             for (replica, its) in replicas {
-                let short = self.partial.partitions.iter().zip(&group.marks).find(|(id, before)| {
-                    let wanted = before.rows.min(its.target.rows(id));
-                    its.twin.rows(id) < if its.target.merges_rows() { wanted.min(1) } else { wanted }
-                });
+                // A revert may have restored some partitions before it needed a second twin.
+                let marks = self.partial.partitions.iter().zip(&group.marks);
+                let short = marks.filter(|(_, mark)| !(self.partial.reverts && mark.replaced)).find(
+                    |(id, before)| {
+                        let wanted = before.rows.min(its.target.rows(id));
+                        its.twin.rows(id) < if its.target.merges_rows() { wanted.min(1) } else { wanted }
+                    },
+                );
                 let lacks = match short {
                     Some((id, _)) => format!("lacks rows of partition {id}"),
                     None if identity(servers, replica, &twin.name).is_none() => "is missing".to_owned(),
@@ -155,11 +159,8 @@ impl Replacement<'_> {
         }
         let all = self.record.payload.inventory.replicas.iter();
         let identities = all.map(|replica| identity(servers, replica, &twin.name).cloned()).collect();
-        let twin = Some(Twin { identities, ..twin.clone() });
-        Ok(self.write(
-            Partial { stage: PartialStep::Idle, twin, repeats: 0, error: None, ..self.partial.clone() },
-            Vec::new(),
-        ))
+        let partial = Partial { stage: PartialStep::Idle, repeats: 0, error: None, ..self.partial.clone() };
+        Ok(self.write(partial.with_keeping_twin(Twin { identities, ..twin.clone() }), Vec::new()))
     }
 }
 

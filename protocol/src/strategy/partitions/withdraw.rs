@@ -61,7 +61,8 @@ impl Replacement<'_> {
         let Some((twin, replica)) = self.partial.twin.as_ref().zip(holders.first()) else {
             let mut write = self.abandon();
             if let Some(partial) = &mut write.record.extension.partial {
-                (partial.stage, partial.twin, partial.error) = (PartialStep::Idle, None, cause);
+                (partial.stage, partial.error) = (PartialStep::Idle, cause);
+                partial.twin = partial.second_twin.take();
             }
             return Ok(write);
         };
