@@ -40,6 +40,8 @@ pub struct PartitionAsk {
     pub outdated: bool,
     /// T-2: whether to read [`ReplicaPartitions::deadlines`], which scans the columns of the TTLs in the source.
     pub deadlines: bool,
+    /// T-6: how long ago a pause of the target began, if [`ReplicaPartitions::has_lost_an_insert`] is to be read.
+    pub pause_age_seconds: Option<u64>,
 }
 
 impl PartitionAsk {
@@ -214,6 +216,8 @@ pub struct ReplicaPartitions {
     pub outdated: BTreeMap<String, i64>,
     /// See [`PartitionAsk::deadlines`].
     pub deadlines: Vec<PartDeadline>,
+    /// The pause has refused an insert that nobody repeats, or it may have and the server has no query log.
+    pub has_lost_an_insert: bool,
 }
 
 impl ReplicaPartitions {

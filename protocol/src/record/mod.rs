@@ -46,7 +46,7 @@ pub use repair::{Direction, Orderer, Repair, RepairAction, RepairStep};
 pub use retention::{Destination, Move, Retention};
 pub use set::{Commit, Membership, SetEnding, TakenRecord};
 pub use writes::LateWrites;
-pub(crate) use writes::{Guard, OldTable, Positions, Watch};
+pub(crate) use writes::{Guard, LOST_IN_THE_PAUSE, OldTable, Positions, Watch};
 
 /// A control row as written, typed columns.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -17,6 +17,8 @@ const SAVE_THE_ROWS: &str = "Do not publish again. If you need the late rows, pi
 const REPEAT_THE_WRITE: &str =
     "Do not publish again. Find that write in system.query_log, and repeat it if you need its rows.";
 
+pub(crate) const LOST_IN_THE_PAUSE: &str = "the empty table has refused inserts for a moment with error 252. The rows that clients with wait_for_async_insert = 0 sent then are in no table";
+
 /// How far the writes to a table had come, for each replica group that had any. Only a write raises a position.
 pub(crate) type Positions = BTreeMap<String, i64>;
 
@@ -35,6 +37,8 @@ pub(crate) struct Watch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum LateWrites {
+    /// The pause of a table without parts has refused an insert whose client did not wait for the result (T-6).
+    Refused,
     /// They are in the retained table.
     Kept,
     /// One has got past the delay, and a REPLACE has erased it (T-6).
@@ -51,6 +55,9 @@ pub(crate) struct Guard {
     /// These replicas had no part, and so were paused as well.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) paused: Vec<ServerUuid>,
+    /// When the last such pause began, until the servers have been asked which inserts it has refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) paused_ms: Option<u64>,
     /// The target's own values of those settings, as SQL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) own_settings: BTreeMap<ServerUuid, BTreeMap<Mark, String>>,
@@ -119,6 +126,15 @@ impl Record {
                 });
                 let all = [message.to_owned()].into_iter().chain(stays);
                 all.map(|it| Rule::T6.blocks(ErrorCode::LateWrites, it).remedied(REPEAT_THE_WRITE)).collect()
+            }
+            (LateWrites::Refused, kept) => {
+                let stays = kept.map(|kept| {
+                    format!("the old partitions stay until you run {}", self.drop_statement(&kept))
+                });
+                let all =
+                    [format!("the new rows are live, but {LOST_IN_THE_PAUSE}")].into_iter().chain(stays);
+                all.map(|message| Rule::T6.blocks(ErrorCode::LateWrites, message).remedied(REPEAT_THE_WRITE))
+                    .collect()
             }
             (LateWrites::Kept, None) => {
                 vec![found("the new rows went live, but late writes reached the old table, which somebody has dropped since".into())]

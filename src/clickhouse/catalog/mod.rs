@@ -14,6 +14,7 @@ mod first_reads;
 pub(crate) mod leftovers;
 mod partitions;
 mod parts;
+mod pause;
 mod prefixes;
 mod preflight;
 pub(crate) mod presence;

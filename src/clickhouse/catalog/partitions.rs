@@ -138,6 +138,11 @@ async fn replica(
         its.deadlines =
             super::deadlines::read(connection, endpoint, &source, &its.target.ttls_with_deadline()).await?;
     }
+    if let Some(age_seconds) = ask.pause_age_seconds {
+        let target = TableName { database: ask.database.clone(), table: ask.target.clone() };
+        its.has_lost_an_insert =
+            super::pause::has_lost_an_insert(connection, endpoint, &target, age_seconds).await?;
+    }
     if let Some(path) = ask.logs.get(&server) {
         its.log = log(connection, endpoint, path, ask).await;
     }

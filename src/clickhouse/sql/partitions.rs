@@ -1,11 +1,12 @@
 //! T: the parts of the target, the source and the twin, and the target's replication log.
 
-use super::{SERVER, Sql, literal, literals, table};
+use super::{Inner, SERVER, Sql, literal, literals, table};
 use publication_protocol::admission::partitions::PARTITIONS_MAX;
 use publication_protocol::observation::partitions::PartitionAsk;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::sql::ttl::Ttl;
+use publication_protocol::types::server_error::TOO_MANY_PARTS;
 
 /// Of `system.columns`: the column can be read, and its type names no time zone.
 const ZONELESS: &str = r"default_kind != 'EPHEMERAL' AND match(type, '^((Nullable|LowCardinality)\\()*DateTime(64\\(\\d+\\))?\\)*$')";
@@ -99,6 +100,26 @@ pub(in crate::clickhouse) fn deadlines(name: &TableName, ttls: &[&Ttl]) -> Sql {
          FROM system.parts WHERE {own}) AS __publication_of_rows",
         ttls.iter().map(due).collect::<Vec<_>>().join(", "),
         table(name)
+    ))
+}
+
+/// T-6: whether the server has refused any insert for too many parts in the last seconds. A restart empties `system.errors`.
+pub(in crate::clickhouse) fn may_have_refused(seconds: u64) -> Inner {
+    Inner(format!(
+        "SELECT toBool(count() > 0 OR uptime() <= {seconds}) FROM system.errors \
+         WHERE code = {TOO_MANY_PARTS} AND last_error_time >= now() - {seconds}"
+    ))
+}
+
+/// T-6: whether this table has refused a flush that no client waited for. A log that is off lacks even the operator's own queries.
+pub(in crate::clickhouse) fn lost_in_a_pause(name: &TableName, seconds: u64) -> Inner {
+    Inner(format!(
+        "SELECT toBool(count() = 0 OR countIf(exception_code = {TOO_MANY_PARTS} AND query_kind = 'AsyncInsertFlush' \
+         AND Settings['wait_for_async_insert'] IN ('0', 'false') AND position(exception, \
+         (SELECT toString(any(uuid)) FROM system.tables WHERE database = {} AND name = {})) > 0) > 0) \
+         FROM system.query_log WHERE event_date >= toDate(now() - {seconds}) - 1 AND event_time >= now() - {seconds}",
+        literal(&name.database),
+        literal(&name.table)
     ))
 }
 

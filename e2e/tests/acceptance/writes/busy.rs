@@ -1,6 +1,7 @@
-//! T-6: the delay of the inserts beside steady writers, and while Keeper is down.
+//! T-6: the delay of the inserts beside steady writers, while Keeper is down, and in an empty table.
 
-use super::{build, candidate, ends, has_ids, publish};
+use super::partitions::held_at;
+use super::{build, candidate, ends, has_ids, publish, says};
 use crate::partitions::grant;
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::Result;
@@ -57,5 +58,23 @@ pub async fn keeper_down(s: &mut Stage) -> Result<()> {
     ends(s, &publication, "Succeeded", "").await?;
     s.spoilt = false;
     expect("the delay", &s.on_first(DELAYED).await?.as_str(), &"0")?;
+    has_ids(s, "orders", "2").await
+}
+
+// proves: T-6
+pub async fn lost_in_the_pause(s: &mut Stage) -> Result<()> {
+    grant(s).await?;
+    build(s, "orders", &[]).await?;
+    let publication = candidate(s, "part_1", 2).await?;
+    let held = held_at(s, &publication, "`orders` REPLACE PARTITION").await?;
+    s.on_first(
+        "INSERT INTO {db}.orders (id) SETTINGS async_insert = 1, wait_for_async_insert = 0 VALUES (1007)",
+    )
+    .await?;
+    s.on_first("SYSTEM FLUSH ASYNC INSERT QUEUE").await?;
+    s.everywhere_gives("SELECT count() FROM system.processes WHERE query_kind = 'AsyncInsertFlush'", "0")
+        .await?;
+    held.release();
+    says(&ends(s, &publication, "Failed", "LATE_WRITES").await?["status"]["error"], "are in no table")?;
     has_ids(s, "orders", "2").await
 }

@@ -49,6 +49,7 @@ const CASES: &[Case] = &[
     case("delay_waits_for_a_query_that_escapes_it", 2, |s| Box::pin(partitions::escaping_query(s))),
     case("delay_of_a_table_without_parts", 2, |s| Box::pin(partitions::without_parts(s))),
     case("delay_that_an_attach_slips_through", 2, |s| Box::pin(partitions::attach(s))),
+    case("delay_of_an_empty_table_reports_a_lost_insert", 2, |s| Box::pin(busy::lost_in_the_pause(s))),
     case("delay_outlasts_steady_batches", 2, |s| Box::pin(busy::steady_batches(s))),
     case("delay_ends_while_keeper_is_down", ONE_SERVER, |s| Box::pin(busy::keeper_down(s))),
     case("delay_outlasts_a_kafka_cycle", 2, |s| Box::pin(partitions::kafka(s))),

@@ -71,6 +71,12 @@ impl Replacement<'_> {
         self.partial.guard.as_ref().filter(|_| self.revert.is_none() || self.partial.reverts)
     }
 
+    /// How long ago a pause began, if it is over and nobody has asked which inserts it has refused.
+    pub(super) fn pause_age_seconds(&self) -> Option<u64> {
+        let paused_ms = self.guard().filter(|guard| !guard.delayed)?.paused_ms?;
+        Some(self.now.wall_ms.saturating_sub(paused_ms).div_ceil(1_000))
+    }
+
     /// Whether the next write sets the delay, or sends a REPLACE under it.
     pub(crate) fn needs_quiet(&self) -> bool {
         let is_ready = self.partial.stage == PartialStep::Idle && self.partial.verified_twin().is_some();
@@ -104,6 +110,13 @@ impl Replacement<'_> {
             return Ok(Some(write));
         }
         let replicas = || groups.iter().flat_map(|(_, replicas)| replicas);
+        if self.pause_age_seconds().is_some() {
+            let mut write = self.write_guard(Guard { paused_ms: None, ..guard.clone() }, Vec::new());
+            if late != Some(LateWrites::Erased) && replicas().any(|(_, its)| its.has_lost_an_insert) {
+                write.record.extension.late_writes = Some(LateWrites::Refused);
+            }
+            return Ok(Some(write));
+        }
         let shows = |(_, its): &Answering<'_>, mark: Mark| mark.is_in(&its.target.engine_full);
         if is_replaced(self.partial) {
             // An ALTER without an answer may have arrived after the one that undid it.
@@ -214,6 +227,7 @@ impl Replacement<'_> {
                 }
             }
         }
+        guard.paused_ms = (!guard.paused.is_empty()).then_some(self.now.wall_ms);
         let set = |replica: &Replica| {
             let marks = marks_of(&guard, replica).into_iter();
             Local::Settings(

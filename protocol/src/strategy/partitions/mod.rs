@@ -266,6 +266,7 @@ impl<'a> Replacement<'a> {
             ask.logs = readable.map(|(server, target)| (server, target.zookeeper_path)).collect();
         }
         ask.outdated = replace::is_replaced(self.partial) && self.has_plain_target();
+        ask.pause_age_seconds = self.pause_age_seconds();
         // Only this verdict lets an operation go on after an ALTER of its tables (J-5).
         let may_be_altered = self.record.payload.verdicts.iter().any(|note| note.decision == "Rebaselined");
         ask.deadlines =

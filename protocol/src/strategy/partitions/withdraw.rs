@@ -3,7 +3,7 @@
 use super::{Groups, Replacement, Stop, Write, identity};
 use crate::observation::inventory::Replica;
 use crate::observation::replicas::ReplicasAnswer;
-use crate::record::{Partial, PartialStep, Record, Twin};
+use crate::record::{LOST_IN_THE_PAUSE, LateWrites, Partial, PartialStep, Record, Twin};
 use crate::sql::local::Local;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
@@ -86,9 +86,11 @@ pub(crate) fn withdrawn(record: &Record) -> Option<Finding> {
     const WRITTEN: &str = "Stop the writers of these partitions, and publish a new candidate. To replace what they have written so far, give it discardWrites: true (--discard-writes).";
     let partial = record.extension.partial.as_deref().filter(|it| it.groups.is_empty() && !it.reverts)?;
     let names = &record.payload.names;
+    let has_lost = record.extension.late_writes == Some(LateWrites::Refused);
+    let lost = if has_lost { format!("; {LOST_IN_THE_PAUSE}") } else { String::new() };
     if partial.guard.as_ref().is_some_and(|guard| guard.superseded) {
         let message = format!(
-            "target: a listed partition of {} was written to after the last check, so none was replaced; the new rows are in {}",
+            "target: a listed partition of {} was written to after the last check, so none was replaced; the new rows are in {}{lost}",
             names.target, names.candidate
         );
         return (record.phase == Phase::Abandoned)
@@ -96,7 +98,7 @@ pub(crate) fn withdrawn(record: &Record) -> Option<Finding> {
     }
     let cause = partial.error.map_or("a change of the candidate".to_owned(), server_error);
     let message = format!(
-        "{cause} stopped the publication before it changed {}; the new rows are in {}",
+        "{cause} stopped the publication before it changed {}; the new rows are in {}{lost}",
         names.target, names.candidate
     );
     (record.phase == Phase::Abandoned).then(|| {
