@@ -161,9 +161,11 @@ impl Partial {
         let step = STEP_BYTES_MAX + payload.names.target.len();
         let guard =
             self.guard.as_ref().map_or(0, |_| GUARD_BYTES_MAX * (payload.inventory.replicas.len() + 1));
+        // A revert may add a second twin.
+        let twins = if self.guard.is_some() { 2 } else { 1 };
         step + marks
             + guard
-            + self.retain_seconds.map_or(0, |_| list + twin * (payload.inventory.replicas.len() + 2))
+            + self.retain_seconds.map_or(0, |_| list + twins * twin * (payload.inventory.replicas.len() + 2))
     }
 }
 

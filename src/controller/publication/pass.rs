@@ -1,5 +1,6 @@
 //! Observe, decide, perform: connects to ClickHouse and runs the protocol's driver over it. Nothing is decided here.
 
+use super::delay_rounds::DelayRounds;
 use super::input::Input;
 use super::owners::ObjectOwners;
 use super::reconcile::Subject;
@@ -81,7 +82,7 @@ async fn attempt(
         return Ok(queued);
     }
     let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
-    let mut request = request(input, ctx, operation);
+    let mut request = request(input, operation, &ctx.delay_rounds);
     if input.object.spec.rebuild.is_some() {
         let Intent { root, owner, names, .. } = &operation.intent;
         let read = Authority::new(Arc::clone(&connection)).read_all(&rebuild_key(*root, names)).await;
@@ -141,8 +142,8 @@ pub(super) fn start_checks(
     }
 }
 
-pub(super) fn request<'a>(input: &'a Input, ctx: &Context, operation: &Operation) -> Request<'a> {
-    let delay_round_ms = ctx.delay_rounds.of(&input.cluster, now().boot_ms);
+pub(super) fn request<'a>(input: &'a Input, operation: &Operation, rounds: &DelayRounds) -> Request<'a> {
+    let delay_round_ms = rounds.of(&input.cluster, now().boot_ms);
     Request {
         object: &input.state,
         intent: Intent { delay_round_ms, ..operation.intent.clone() },

@@ -1,5 +1,6 @@
 //! The publication of a [standalone rebuild](crate::controller::StandaloneRebuild). Its status stays in memory.
 
+use super::delay_rounds::DelayRounds;
 use super::input::Input;
 use super::resolve::{Operation, Resolved};
 use super::{pass, report, status};
@@ -57,7 +58,7 @@ impl Publication {
             owners: &OnlyOwner,
             environment: &System,
         };
-        let mut request = pass::request(&input, &operation);
+        let mut request = pass::request(&input, &operation, &DelayRounds::default());
         let record = ports.control.read_all(&rebuild_key(rebuild.root, &rebuild.names)).await;
         let conclusion =
             match request.intent.terms.read_rebuild(&operation.intent.owner, &rebuild.names, &record) {

@@ -77,7 +77,7 @@ async fn attempt(
         environment: &System,
     };
     let tables = || set.tables.iter().zip(operations.iter().copied());
-    let requests = tables().map(|(table, operation)| request(table, ctx, operation)).collect();
+    let requests = tables().map(|(table, operation)| request(table, operation, &ctx.delay_rounds)).collect();
     let written = |at: usize, phase: Phase| {
         let table = set.object.spec.tables.get(at).map(crate::api::SetTable::name);
         tracing::info!(
