@@ -77,9 +77,9 @@ impl Leftover {
         // An object that is older than the table was about an earlier table of this name.
         let mut ages = mentions().filter_map(|mention| mention.failed_age_seconds);
         let submitted = ages.any(|age| age <= self.age_seconds.saturating_add(AGE_SLACK_SECONDS));
-        if self.names.is_partial() && !submitted && !self.is_named_by_publish() {
+        if self.names.is_partial() && !submitted && !self.has_a_generated_name() {
             return Err(kept(
-                "no failed publication names it, so it may be an ordinary table; drop it yourself",
+                "no failed publication names it, so it may be an ordinary table; no swap uses such a name, so you can drop it yourself",
             ));
         }
         if self.idle_seconds < min_age_seconds {
@@ -98,11 +98,14 @@ impl Leftover {
         self.names.candidate.strip_suffix(STAGING_SUFFIX).unwrap_or(&self.names.candidate)
     }
 
-    /// Whether the suffix is a date and 16 hexadecimal digits.
-    fn is_named_by_publish(&self) -> bool {
+    /// Whether the suffix is one of `publish`, a date and 16 hexadecimal digits, or one of the dbt package.
+    fn has_a_generated_name(&self) -> bool {
         let is = |text: &str, digits, radix| text.len() == digits && text.chars().all(|c| c.is_digit(radix));
-        let suffix = self.stem().rsplit_once(PARTITION_INFIX).and_then(|(_, suffix)| suffix.split_once('_'));
-        suffix.is_some_and(|(day, random)| is(day, 8, 10) && is(random, 16, 16))
+        let Some((_, suffix)) = self.stem().rsplit_once(PARTITION_INFIX) else { return false };
+        match suffix.strip_prefix("dbt") {
+            Some(run) => is(run.strip_suffix("_all").unwrap_or(run), 12, 16),
+            None => suffix.split_once('_').is_some_and(|(day, random)| is(day, 8, 10) && is(random, 16, 16)),
+        }
     }
 
     /// The table on each replica, which must be the one that was listed.

@@ -146,6 +146,18 @@ fn a_table_that_somebody_may_want_is_kept() {
 
 // proves: R-8
 #[test]
+fn a_candidate_of_partitions_that_dbt_has_named_needs_no_object() {
+    for name in ["t__part_dbt0123456789ab", "t__part_dbt0123456789ab_all"] {
+        let (world, _) = retaining();
+        put(&world, "t__part_dbt", LEFT_ID + 1);
+        assert_kept(&world, leftover("t__part_dbt", LEFT_ID + 1), &[], "ordinary table");
+        put(&world, name, LEFT_ID);
+        assert_eq!(prune(&world, leftover(name, LEFT_ID), &[]), Ok(()));
+    }
+}
+
+// proves: R-8
+#[test]
 fn a_table_that_the_replicas_do_not_show_as_listed_and_idle_is_kept() {
     type Spoil = fn(&mut Inner);
     let spoils: [(Spoil, &str); 7] = [
