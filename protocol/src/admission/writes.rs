@@ -254,9 +254,16 @@ pub(crate) fn twin_hides_writes(
     twin: &Retained,
     target: &str,
     now: Digest,
+    mutations: &[String],
 ) -> Option<Finding> {
+    const ALTERED: &str = "system.mutations has their text. If the retained table has got the same change, or you do not need it, roll back with --hide-new-rows.";
     let hides = terms.watches_writes() && !terms.discards_writes && twin.keeping.replaced_by != Some(now);
-    hides.then(|| refusal(target, CANNOT_TELL, HIDE))
+    let altered = format!(
+        "has got no insert into these partitions since they were published, but a rollback would undo its ALTER: {}",
+        mutations.join(", ")
+    );
+    let (what, remedy) = if mutations.is_empty() { (CANNOT_TELL, HIDE) } else { (altered.as_str(), ALTERED) };
+    hides.then(|| refusal(target, what, remedy))
 }
 
 /// A write that N-3 has seen in flight would reach the old table.

@@ -36,6 +36,8 @@ pub struct PartitionAsk {
     pub links: bool,
     /// T-2: whether to read [`PartedTable::zones`].
     pub zones: bool,
+    /// Whether to read [`ReplicaPartitions::mutations`].
+    pub mutations: bool,
     /// Whether to read [`ReplicaPartitions::outdated`].
     pub outdated: bool,
     /// T-2: whether to read [`ReplicaPartitions::deadlines`], which scans the columns of the TTLs in the source.
@@ -69,6 +71,8 @@ pub struct Parts {
     pub lowest: i64,
     /// The highest block number or mutation version.
     pub highest: i64,
+    /// The same without the mutations.
+    pub highest_block: i64,
     /// A mutation has not reached all of them.
     pub mutating: bool,
     /// A lightweight update of them exists only as a patch part.
@@ -214,6 +218,8 @@ pub struct ReplicaPartitions {
     pub links: Vec<(String, i64, u64)>,
     /// For each listed partition of the target, the lowest block number of its inactive parts that have rows and are still on disk.
     pub outdated: BTreeMap<String, i64>,
+    /// The target's mutations: partition id, which is empty for a plain table, block number, and the first words of the command.
+    pub mutations: Vec<(String, i64, String)>,
     /// See [`PartitionAsk::deadlines`].
     pub deadlines: Vec<PartDeadline>,
     /// The pause has refused an insert that nobody repeats, or it may have and the server has no query log.

@@ -5,7 +5,7 @@ use super::live::{Size, fitted};
 use super::screen::{error_part, is_checking, stuck_part, warning_part};
 use super::view::View;
 use super::watch::{Followed, Shown, Viewer};
-use crate::api::{ChangeStatus, CheckStatus, ClusterPublication, Outcome};
+use crate::api::{ChangeStatus, CheckStatus, ClusterPublication, Outcome, RetainedStatus};
 use crate::cli::colour::draws;
 use crate::cli::failure::Failure;
 use crate::cli::output::{CLEAR_LINE, for_people, put};
@@ -206,7 +206,10 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>, is_
         }
         Some(until) => rows.push(row(old, format!("kept until {until}"))),
         None if table.status.as_ref().is_some_and(|status| status.predecessor.is_some()) => {
-            rows.push(row(old, "not kept".to_owned()));
+            let due = |kept: &RetainedStatus| {
+                format!("not kept, but still in {} until the operator has dropped that table", kept.table)
+            };
+            rows.push(row(old, own_retained(table).map_or_else(|| "not kept".to_owned(), due)));
         }
         None => {}
     }
@@ -225,8 +228,12 @@ pub(in crate::cli) fn check_row(check: &CheckStatus) -> [String; 2] {
 }
 
 fn kept_until(table: &ClusterPublication) -> Option<String> {
-    let status = table.status.as_ref()?;
-    let own = status.retained.iter().find(|kept| Some(&kept.operation_id) == status.operation_id.as_ref())?;
+    let (status, own) = (table.status.as_ref()?, own_retained(table)?);
     // The twin of a publication without retention is listed until the operator has dropped it.
     (Some(&own.until) > status.completion_time.as_ref()).then(|| own.until.0.to_string())
+}
+
+fn own_retained(table: &ClusterPublication) -> Option<&RetainedStatus> {
+    let status = table.status.as_ref()?;
+    status.retained.iter().find(|kept| Some(&kept.operation_id) == status.operation_id.as_ref())
 }

@@ -22,7 +22,7 @@ rows! {
     PartsRow of "the partitions of the target and the candidate" {
         found_tables: Vec<FoundTable>,
         found_columns: Vec<(String, String, String, u8, u8, u8)>,
-        found_parts: Vec<(String, String, u64, u64, i64, i64, u8)>,
+        found_parts: Vec<(String, String, u64, u64, i64, (i64, i64), u8)>,
         mutating: Vec<(String, String)>,
         fixed_granules: u64,
         unwritable: u64,
@@ -32,6 +32,7 @@ rows! {
         running: u64,
         links: Vec<(String, i64, u64)>,
         outdated: Vec<(String, i64)>,
+        mutations: Vec<(String, i64, String)>,
     }
     /// [`sql::log`]
     LogRow of "the target's replication log" {
@@ -68,13 +69,13 @@ impl PartsRow {
             (engine, full, policy, [partition_key, sorting_key, primary_key]);
         let columns = self.found_columns.iter().filter(|(of, ..)| of == wanted).cloned();
         table.columns = columns.map(|(_, name, data_type, ..)| (name, data_type)).collect();
-        for (_, id, rows, bytes, lowest, highest, patched) in
+        for (_, id, rows, bytes, lowest, (highest, highest_block), patched) in
             self.found_parts.iter().filter(|(of, ..)| of == wanted).cloned()
         {
             let mut parts = Parts::default();
             (parts.rows, parts.bytes, parts.lowest, parts.highest) = (rows, bytes, lowest, highest);
             parts.mutating = self.mutating.iter().any(|(of, its)| of == wanted && *its == id);
-            parts.patched = patched != 0;
+            (parts.patched, parts.highest_block) = (patched != 0, highest_block);
             table.partitions.insert(id, parts);
         }
         Some(table)
@@ -131,7 +132,7 @@ async fn replica(
     }
     (its.readonly, its.queued_ranges, its.drop_bytes_max) =
         (row.unwritable > 0, row.queued_ranges, row.drop_bytes_max);
-    (its.running, its.links) = (row.running, row.links);
+    (its.running, its.links, its.mutations) = (row.running, row.links, row.mutations);
     its.outdated = row.outdated.into_iter().collect();
     if ask.deadlines && !its.source.partitions.is_empty() {
         let source = TableName { database: ask.database.clone(), table: ask.source.clone() };

@@ -44,6 +44,15 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
         ),
         false => "CAST([], 'Array(Tuple(String, Int64))')".to_owned(),
     };
+    // The rest of a command may have row values.
+    let mutations = match ask.mutations {
+        true => format!(
+            "(SELECT groupArray((id, number, extract(command, '[A-Z]+(?: (?:COLUMN|INDEX|PROJECTION|TTL|PATCHES))?'))) \
+             FROM system.mutations ARRAY JOIN block_numbers.partition_id AS id, block_numbers.number AS number \
+             WHERE database = {database} AND table = {target} AND id IN ('', {listed}))"
+        ),
+        false => "CAST([], 'Array(Tuple(String, Int64, String))')".to_owned(),
+    };
     // A source may have any number of partitions. The listed ones come first, and a few others are enough to refuse it.
     let most = 4 * PARTITIONS_MAX;
     Sql(format!(
@@ -54,11 +63,11 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
          (SELECT groupArray((table, name, type, toUInt8({ZONELESS}), \
          toUInt8(is_in_partition_key OR is_in_sorting_key), toUInt8(default_kind != ''))) FROM system.columns \
          WHERE database = {database} AND table IN ({target}, {source})) AS found_columns, \
-         (SELECT groupArray((table, id, all_rows, all_bytes, lowest, highest, patched)) FROM \
+         (SELECT groupArray((table, id, all_rows, all_bytes, lowest, (highest, highest_block), patched)) FROM \
          (WITH NOT startsWith(partition_id, 'patch-') AS plain \
          SELECT table, replaceRegexpOne(partition_id, '^patch-[0-9a-f]+-', '') AS id, sumIf(rows, plain) AS all_rows, \
          sumIf(bytes_on_disk, plain) AS all_bytes, minIf(min_block_number, plain) AS lowest, \
-         greatest(maxIf(max_block_number, plain), toInt64(max(data_version))) AS highest, \
+         maxIf(max_block_number, plain) AS highest_block, greatest(highest_block, toInt64(max(data_version))) AS highest, \
          toUInt8(maxIf(data_version, NOT plain) > minIf(data_version, plain)) AS patched FROM system.parts \
          WHERE database = {database} AND table IN ({tables}) AND active AND rows > 0 \
          AND (table = {source} OR id IN ({listed})) GROUP BY table, id HAVING all_rows > 0 \
@@ -75,7 +84,7 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
          ifNull(coalesce((SELECT toUInt64OrNull(any(value)) FROM system.settings WHERE name = 'max_partition_size_to_drop' AND changed), \
          (SELECT toUInt64OrNull(any(value)) FROM system.server_settings WHERE name = 'max_partition_size_to_drop')), 0) AS drop_bytes_max, \
          ifNull((SELECT count() FROM system.parts WHERE database = {database} AND table = {target} AND active), 0) AS target_parts, \
-         {running} AS running, {links} AS links, {outdated} AS outdated"
+         {running} AS running, {links} AS links, {outdated} AS outdated, {mutations} AS mutations"
     ))
 }
 
@@ -115,9 +124,9 @@ pub(in crate::clickhouse) fn may_have_refused(seconds: u64) -> Inner {
 pub(in crate::clickhouse) fn lost_in_a_pause(name: &TableName, seconds: u64) -> Inner {
     Inner(format!(
         "SELECT toBool(count() = 0 OR countIf(exception_code = {TOO_MANY_PARTS} AND query_kind = 'AsyncInsertFlush' \
-         AND Settings['wait_for_async_insert'] IN ('0', 'false') AND position(exception, \
-         (SELECT toString(any(uuid)) FROM system.tables WHERE database = {} AND name = {})) > 0) > 0) \
-         FROM system.query_log WHERE event_date >= toDate(now() - {seconds}) - 1 AND event_time >= now() - {seconds}",
+         AND Settings['wait_for_async_insert'] IN ('0', 'false') AND position(exception, own_uuid) > 0) > 0) FROM system.query_log \
+         CROSS JOIN (SELECT toString(any(uuid)) AS own_uuid FROM system.tables WHERE database = {} AND name = {}) AS own \
+         WHERE event_date >= toDate(now() - {seconds}) - 1 AND event_time >= now() - {seconds}",
         literal(&name.database),
         literal(&name.table)
     ))

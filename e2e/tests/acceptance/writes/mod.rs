@@ -6,6 +6,7 @@ mod deletions;
 mod judge;
 mod partitions;
 mod tables;
+mod twins;
 mod updates;
 
 use crate::case::{Case, case};
@@ -54,6 +55,8 @@ const CASES: &[Case] = &[
     case("delay_ends_while_keeper_is_down", ONE_SERVER, |s| Box::pin(busy::keeper_down(s))),
     case("delay_outlasts_a_kafka_cycle", 2, |s| Box::pin(partitions::kafka(s))),
     case("rollback_of_partitions_hides_no_row", 2, |s| Box::pin(partitions::rollback(s))),
+    case("rollback_of_partitions_names_an_alter", 2, |s| Box::pin(twins::renamed_column(s))),
+    case("twin_above_the_drop_limit_goes", ONE_SERVER, |s| Box::pin(twins::above_the_drop_limit(s))),
     case("old_table_is_kept_by_default", 2, |s| Box::pin(copies::kept_by_default(s))),
     case("old_table_must_fit_the_drop_limit", 2, |s| Box::pin(copies::too_large(s))),
     case("old_table_with_detached_parts", 2, |s| Box::pin(copies::detached_parts(s))),

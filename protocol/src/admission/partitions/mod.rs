@@ -122,6 +122,35 @@ pub(crate) fn highest_blocks<'a>(partitions: &[String], groups: impl Iterator<It
     groups.flat_map(of_group).fold(Canonical::new("highest-blocks/v1"), add).digest()
 }
 
+/// The kinds of the mutations that these partitions have got, if nothing else has raised their block numbers from `before`.
+pub(crate) fn mutations_since(
+    before: Digest,
+    partitions: &[String],
+    admitted: &Admitted,
+    answer: &PartitionAnswer,
+) -> BTreeSet<String> {
+    let groups = admitted.inventory.groups(admitted.by_replica.iter().map(|tables| &tables.desired));
+    let (mut kinds, mut blocks) = (BTreeSet::new(), Vec::new());
+    for replicas in answer.by_group(&admitted.inventory, &groups).unwrap_or_default() {
+        let mut marks = Vec::new();
+        for id in partitions {
+            let held = replicas.iter().filter_map(|(_, its)| its.target.partitions.get(id));
+            let block = held.map(|parts| parts.highest_block).max();
+            let later = replicas.iter().flat_map(|(_, its)| &its.mutations).filter(|(of, number, _)| {
+                (of.is_empty() || of == id) && block.is_some_and(|block| *number > block)
+            });
+            kinds.extend(later.map(|(.., kind)| kind.clone()));
+            marks.push(Mark { block, ..Mark::default() });
+        }
+        blocks.push(marks);
+    }
+    if highest_blocks(partitions, blocks.iter().map(Vec::as_slice)) == before {
+        kinds
+    } else {
+        BTreeSet::new()
+    }
+}
+
 /// T-1: a table that is a target itself would be dropped as a source. `read` is of the record under the candidate's name.
 pub(crate) fn is_a_target(names: &Names, read: &AuthorityRead) -> Option<Finding> {
     if read.rows.iter().any(|(_, row)| row.is_some()) {

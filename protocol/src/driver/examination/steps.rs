@@ -251,7 +251,18 @@ pub(super) fn partition_writes(it: &Examination<'_>, found: &mut Examined) -> Re
     };
     let now =
         partitions::highest_blocks(&partial.partitions, partial.groups.iter().map(|it| it.marks.as_slice()));
-    pass_unless(twin_hides_writes(&it.intent.terms, &twin, &found.names.target, now).into_iter().collect())
+    let parts = it.parts(&found.names)?;
+    let since =
+        |(before, admitted)| partitions::mutations_since(before, &partial.partitions, admitted, parts);
+    let mutations =
+        Vec::from_iter(twin.keeping.replaced_by.zip(found.admitted.as_ref()).into_iter().flat_map(since));
+    pass_unless(Vec::from_iter(twin_hides_writes(
+        &it.intent.terms,
+        &twin,
+        &found.names.target,
+        now,
+        &mutations,
+    )))
 }
 
 /// The record still lists a table that a person has dropped, so the servers are asked before the publication is blocked.
@@ -376,7 +387,9 @@ impl<'a> Examination<'a> {
     }
 
     pub(super) fn parts(&self, names: &Names) -> Result<&'a PartitionAnswer, Stop> {
-        let ask = || Read::Partitions(PartitionAsk::new(names, &self.intent.terms.partitions.list));
+        let (list, mutations) =
+            (&self.intent.terms.partitions.list, self.intent.terms.retention.restores.is_some());
+        let ask = || Read::Partitions(PartitionAsk { mutations, ..PartitionAsk::new(names, list) });
         Ok(self.facts.partitions.as_ref().ok_or_else(ask)?)
     }
 
