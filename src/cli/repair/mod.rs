@@ -29,7 +29,7 @@ use std::time::Duration;
 use subject::Subject;
 
 /// For `after_help`.
-pub(super) const EXIT_CODES: &str = "Exit code: 0 repaired, 1 refused or not confirmed, 2 not finished yet, 3 could not tell, 4 Blocked. See docs/operations/recovery.md.";
+pub(super) const EXIT_CODES: &str = "Exit code: 0 repaired, 1 refused, not confirmed or rows hidden, 2 not finished yet, 3 could not tell, 4 Blocked. See docs/operations/recovery.md.";
 
 #[derive(Debug, ClapArgs)]
 #[command(group = ArgGroup::new("direction").required(true), group = ArgGroup::new("subject").required(true))]
