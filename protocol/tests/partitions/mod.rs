@@ -1,6 +1,8 @@
 //! T: publications of partitions, over the real driver. The tests read the tables, and count how often each was replaced.
 
+mod busy;
 mod faults;
+mod reverts;
 mod servers;
 mod sets;
 mod updates;

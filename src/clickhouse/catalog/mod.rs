@@ -15,6 +15,7 @@ pub(crate) mod leftovers;
 pub(crate) mod logs;
 mod partitions;
 mod parts;
+mod pause;
 mod prefixes;
 mod preflight;
 pub(crate) mod presence;
