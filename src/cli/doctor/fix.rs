@@ -1,5 +1,6 @@
-//! `doctor --print-fix`, the SQL that gives each server the user, databases and tables that it lacks. It runs nothing.
+//! `doctor --print-fix`, the SQL that gives each server the user, databases, tables and views that it lacks. It runs nothing.
 
+use super::views;
 use crate::api::PublicationCluster;
 use crate::cli::failure::Failure;
 use crate::cli::grants;
@@ -14,10 +15,11 @@ use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::unread::{read_failure, read_failures};
 use publication_protocol::placement::CopiesAsk;
 use publication_protocol::placement::new_server::lacking;
+use publication_protocol::record::Record;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::finding::Finding;
-use publication_protocol::types::identity::ServerUuid;
+use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX, ServerUuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -88,13 +90,34 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
     // A Replicated database creates its own tables.
     let is_atomic = |database: &String| all.get(database).is_some_and(|engine| engine.starts_with("Atomic"));
     let tables: BTreeSet<_> = servers.iter().flat_map(|server| &server.tables).collect();
-    let missing = tables.into_iter().filter(|table| {
-        is_published(&table.0) && is_atomic(&table.0) && servers.iter().any(|it| !it.tables.contains(table))
+    // The operator copies a candidate that waits for a new server. On a new shard, any other would look like a finished load.
+    let is_candidate = |(database, table): &(String, String)| {
+        let mut targets =
+            [CANDIDATE_INFIX, PARTITION_INFIX].into_iter().filter_map(|infix| table.split_once(infix));
+        targets.any(|(target, _)| tables.contains(&(database.clone(), target.to_owned())))
+    };
+    let missing = tables.iter().copied().filter(|table| {
+        is_published(&table.0)
+            && is_atomic(&table.0)
+            && !is_candidate(table)
+            && servers.iter().any(|it| !it.tables.contains(table))
     });
     let missing = missing.cloned().map(|(database, table)| TableName { database, table });
     add_tables(&mut script, connection, missing.collect()).await?;
+    for (server, objects) in views::lacking(connection, cluster).await? {
+        for object in objects {
+            match views::objection(&object) {
+                Some(why) => {
+                    script.note(&format!("{} is missing on {server}: {why}.", sql::table(&object.name)))
+                }
+                None => script.add(server, &object.create_query),
+            }
+        }
+    }
     if script.text.is_empty() {
-        script.note("Every server has the operator's user, and the same databases and MergeTree tables.");
+        script.note(
+            "Every server has the operator's user, and the same databases, tables, views and dictionaries.",
+        );
     }
     Ok(script.text)
 }
@@ -112,19 +135,21 @@ async fn grants_of(connection: &Connection, cluster: &PublicationCluster, user: 
     usual.into_iter().chain(following.into_iter().flatten()).map(|grant| grant.sql).collect()
 }
 
+/// Whether this is the target of one of these records, or a table beside it.
+pub(super) fn is_placed(placed: &[Record], name: &TableName) -> bool {
+    placed.iter().map(|record| &record.payload.names).any(|placed| {
+        let rest = name.table.strip_prefix(&placed.target).filter(|_| name.database == placed.database);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with("__"))
+    })
+}
+
 async fn add_tables(
     script: &mut Script,
     connection: &Arc<Connection>,
     missing: Vec<TableName>,
 ) -> Result<(), Finding> {
     let placed = if missing.is_empty() { Vec::new() } else { records::placed(connection).await? };
-    let is_placed = |name: &TableName| {
-        placed.iter().map(|record| &record.payload.names).any(|placed| {
-            let rest = name.table.strip_prefix(&placed.target).filter(|_| name.database == placed.database);
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with("__"))
-        })
-    };
-    for name in missing.iter().filter(|name| !is_placed(name)) {
+    for name in missing.iter().filter(|name| !is_placed(&placed, name)) {
         // The target's other tables too: a server that missed a swap has this one under another name.
         let target = name.table.split("__").next().unwrap_or_default().to_owned();
         let ask =

@@ -120,6 +120,7 @@ async fn replicas(connection: &Arc<Connection>, object: &PublicationCluster, see
             databases::checks(&ReplicaCatalog::new(Arc::clone(connection)), object, &inventory).await,
         );
         seen.notes.extend(tables::checks(connection, object, &inventory).await);
+        seen.notes.extend(super::views::checks(connection, object).await);
         seen.notes.extend(super::marks::checks(connection, object).await);
         seen.notes.extend(super::copies::check(connection, object, &inventory).await);
     }

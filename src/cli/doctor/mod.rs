@@ -16,6 +16,7 @@ pub mod selftest;
 mod servers;
 mod settings;
 mod tables;
+mod views;
 mod workload;
 
 use super::exit::{block_on, could_not_tell};
@@ -39,7 +40,7 @@ pub(crate) struct Args {
     /// Test compare-and-swap and EXCHANGE on scratch tables in the control database, then drop those tables.
     #[arg(long)]
     self_test: bool,
-    /// Print the SQL that gives each server the operator's user, and the databases and tables that it lacks. Runs nothing.
+    /// Print the SQL that gives each server the operator's user, and the databases, tables, views and dictionaries that it lacks. Runs nothing.
     #[arg(long, conflicts_with_all = ["self_test", "output"])]
     print_fix: bool,
 }

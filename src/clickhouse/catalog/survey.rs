@@ -1,10 +1,11 @@
 //! How a server was set up, as `init` and `doctor` need it. Rows are not attributed to a server, so the endpoint may be a
 //! load balancer.
 
-use crate::clickhouse::rows::{ClusterViewRow, KnownClusterRow, NameRow, SettingRow};
+use crate::clickhouse::rows::{ClusterViewRow, DefinitionRow, KnownClusterRow, NameRow, SettingRow};
 use crate::clickhouse::sql::{Inner, Sql, cluster_rows, show_grants, survey};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
+use publication_protocol::admission::preflight::Definition;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::inventory::ClusterRow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,6 +87,13 @@ impl Surveyor<'_> {
             databases.into_iter().collect(),
             self.pairs(survey::tables().here()).await?.into_iter().collect(),
         ))
+    }
+
+    /// all that the `Atomic` databases have. Only what keeps no rows of its own comes with its CREATE.
+    pub(crate) async fn objects(self) -> Result<Vec<Definition>, ReadFailure> {
+        let rows: Vec<DefinitionRow> =
+            self.connection.read_any(self.endpoint, &survey::objects().here()).await?;
+        Ok(rows.into_iter().map(super::preflight::definition).collect())
     }
 
     /// the statements that give a user its grants.

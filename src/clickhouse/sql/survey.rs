@@ -38,6 +38,15 @@ pub(crate) fn tables() -> Inner {
     ))
 }
 
+/// Every table, view and dictionary, with the CREATE of those that keep no rows of their own.
+pub(crate) fn objects() -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, database, name, engine, shown AS create_table_query FROM (SELECT database, name, engine, \
+         if(engine IN ('View', 'MaterializedView', 'Dictionary', 'Distributed', 'Null'), create_table_query, '') AS shown \
+         FROM system.tables WHERE database IN (SELECT name FROM system.databases WHERE engine = 'Atomic' AND name != 'system'))"
+    ))
+}
+
 /// The kind of storage that CREATE USER writes to: the first one that is not a configuration file or LDAP.
 pub(crate) fn user_storage() -> Inner {
     Inner(format!(

@@ -1,5 +1,6 @@
 //! Checks and plans a rebalance, which copies each row to the shard that a Distributed table selects for it (Y-14).
 
+use crate::admission::activity::ReplicaActivity;
 use crate::observation::rebuild::Both;
 use crate::rebuild::chunks::chunk::scaled;
 use crate::rebuild::chunks::unit::Unit;
@@ -23,6 +24,19 @@ use std::ops::Range;
 pub(crate) fn refused(distributed: &TableName, why: impl std::fmt::Display) -> Finding {
     let message = format!("rebalance.distributed: {}.{} {why}", distributed.database, distributed.table);
     Rule::Y14.blocks(ErrorCode::TargetInvalid, message)
+}
+
+/// Finds a server that lacks a view which another server runs for inserts into one of these tables.
+pub(crate) fn server_without_a_view<'a>(
+    servers: &'a [ReplicaActivity],
+    tables: &BTreeSet<TableName>,
+) -> Option<(&'a ServerUuid, &'a TableName)> {
+    let mut wanted =
+        servers.iter().flat_map(|server| &server.triggers).filter(|(source, _)| tables.contains(source));
+    wanted.find_map(|trigger| {
+        let lacking = servers.iter().find(|server| !server.triggers.contains(trigger))?;
+        Some((&lacking.server_uuid, &trigger.1))
+    })
 }
 
 /// Fails if an update could reach another shard than its row after the rebalance. `misrouting` has the Distributed tables over the
@@ -151,4 +165,30 @@ fn with_hashed_columns(table: &Side) -> Vec<String> {
         HASHES.contains(&function.trim()).then(|| argument.trim().to_owned())
     });
     hashed.chain(table.sorting_key.iter().cloned()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-14
+    #[test]
+    fn every_server_needs_the_views_of_the_moved_rows() {
+        let table = |name: &str| TableName { database: "db".into(), table: name.into() };
+        let server = |number: u8, sources: &[&str]| ReplicaActivity {
+            triggers: sources
+                .iter()
+                .map(|source| (table(source), table(&format!("{source}_view"))))
+                .collect(),
+            ..ReplicaActivity::idle(
+                ServerUuid::parse(&format!("00000000-0000-0000-0000-00000000000{number}")).unwrap(),
+            )
+        };
+        let servers = [server(1, &["events", "daily", "topic"]), server(2, &["events"])];
+        assert_eq!(server_without_a_view(&servers, &[table("events")].into()), None);
+        assert_eq!(
+            server_without_a_view(&servers, &[table("events"), table("daily")].into()),
+            Some((&servers[1].server_uuid, &table("daily_view")))
+        );
+    }
 }

@@ -6,6 +6,7 @@ mod neighbours;
 mod refusals;
 mod sessions;
 mod tails;
+mod views;
 
 use super::kills::{EVERY_STEP, SECOND_SERVER, Step, Victim};
 use super::trial::{Table, Trial, has_outcome, is_selected, play_all, same_rows};
@@ -36,6 +37,7 @@ pub const CASES: &[Case] = &[
     })
     .long(),
     case("rebalance_empties_a_shard", TWO_BY_ONE, |s| Box::pin(neighbours::empty_a_shard(s))),
+    case("rebalance_needs_the_views_on_a_new_shard", TWO_BY_ONE, |s| Box::pin(views::new_shard(s))),
     case("rebalance_before_a_backfill", TWO_BY_ONE, |s| Box::pin(neighbours::backfill_of_moved_keys(s))),
     case("rebalance_of_one_key_on_several_shards", THREE_SHARDS, |s| {
         Box::pin(contests::one_key_on_several_shards(s))

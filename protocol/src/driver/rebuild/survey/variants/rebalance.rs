@@ -6,9 +6,10 @@ use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{ChecksumOf, Description, Queries, Rows, Tables};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::survey::scene::{Scene, listed};
+use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::method::Method;
 use crate::rebuild::space::storage::Storage;
-use crate::rebuild::variants::rebalance::{check_routes, refused};
+use crate::rebuild::variants::rebalance::{check_routes, refused, server_without_a_view};
 use crate::record::rebuild::StoredSharding;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -19,6 +20,7 @@ use crate::types::rule::Rule;
 use crate::types::server_error::QueryError;
 use std::collections::BTreeMap;
 
+const CREATE_VIEWS: &str = "Create it on every server; `doctor --print-fix` prints the statement. If that server has had inserts already, run `backfill` on the view's table.";
 const MIXED_READS: &str = "the shards switch at different moments, and a Distributed query in between counts moved rows twice or not at all";
 
 /// Adds the sharding to the method, and each server's share to its storage.
@@ -39,6 +41,7 @@ pub(super) async fn extend(
     }
     let beside = sharding.neighbours(&scene.inlets, &scene.activity);
     check_routes(&method.mapping.new, distributed, &beside.misrouting)?;
+    check_views(scene)?;
     if !request.accepted.contains(&Risk::MixedReads) {
         let joins = listed(neighbours::WRONG_JOINS, &beside.alike).map(|it| format!(", and {it}"));
         let message =
@@ -54,6 +57,22 @@ pub(super) async fn extend(
     method.warnings.push(MIXED_READS.to_owned());
     method.warnings.extend(warnings);
     Ok(StoredSharding { design, unswitched_ms: 0, switched_ms: None })
+}
+
+/// A server that gets rows of the target must run all its views, and theirs. Otherwise their tables miss its inserts (Y-14).
+fn check_views<P>(scene: &Scene<'_, P>) -> Result<(), Finding> {
+    let filled = scene.inlets.filled_by(&SnapshotRequest::of(&scene.request.names).target);
+    let Some((server, view)) = server_without_a_view(&scene.activity.replicas, &filled) else {
+        return Ok(());
+    };
+    let named = scene.snapshot.servers.iter().find(|named| named.uuid == *server);
+    let message = format!(
+        "rebalance: the materialized view {}.{} is missing on {}, so its table would lack the rows that are inserted there",
+        view.database,
+        view.table,
+        named.map_or(server.as_str(), |named| &named.label)
+    );
+    Err(Rule::Y14.blocks(ErrorCode::DependentsPresent, message).remedied(CREATE_VIEWS))
 }
 
 /// The sharding key must be deterministic, and the `rebuildUser` must reach the other shards (Y-14).
