@@ -136,7 +136,7 @@ const PAGES: &[Page] = &[
     },
     Page {
         command: "rollback",
-        usual: "to hide-new-rows dry-run namespace",
+        usual: "to hide-new-rows accept dry-run namespace",
         examples: &[
             ("Undo the last publication of a table", "shop.orders -n shop"),
             ("See how many rows that would leave", "shop.orders -n shop --dry-run"),

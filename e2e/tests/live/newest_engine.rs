@@ -88,6 +88,7 @@ async fn preflight(live: &Live) {
         candidate: "orders__pub_1".into(),
         zookeeper_path: "/tables/new/01".into(),
         replaced_path: Some("/tables".into()),
+        rollups: Vec::new(),
         backlog: false,
     };
     let answer = ReplicaCatalog::new(live.connection()).preflight(&ask).await;

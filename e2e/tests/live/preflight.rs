@@ -28,6 +28,7 @@ async fn ask(cluster: &ClickHouseCluster, catalog: &ReplicaCatalog, backlog: boo
         candidate: "orders__pub_1".into(),
         zookeeper_path: cluster.sql(0, path).await.unwrap().trim().to_owned(),
         replaced_path: Some("/clickhouse/tables".into()),
+        rollups: Vec::new(),
         backlog,
     };
     catalog.preflight(&ask).await

@@ -228,7 +228,7 @@ impl<'a> Writes<'a> {
         Err(refusal(target, &what, remedy))
     }
 
-    fn is_as_rebuilt(&self, rebuild: Digest) -> bool {
+    pub(crate) fn is_as_rebuilt(&self, rebuild: Digest) -> bool {
         self.published.is_some_and(|load| load.rebuild == Some(rebuild))
     }
 

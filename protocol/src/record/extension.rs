@@ -142,6 +142,9 @@ pub struct Keeping {
     /// It has late writes, so only a person drops it (G-7).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_late_writes: bool,
+    /// The rebuild that replaced it may have changed rows, so a rollback needs `StaleViews` (N-10).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) rows_changed: bool,
     /// Its positions when it was replaced. A new part since then keeps it from expiring (G-7).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) positions: Option<super::Positions>,

@@ -202,6 +202,12 @@ impl Record {
         Keeping {
             by_default: retention.by_default && late_writes.is_none(),
             has_late_writes: late_writes.is_some(),
+            rows_changed: self
+                .extension
+                .rebuild
+                .iter()
+                .flat_map(|rebuilt| &rebuilt.comparison)
+                .any(|compared| compared.changes_rows),
             positions: watch.as_ref().map(|watch| watch.old.clone()),
             replaced_by: partial.as_ref().and_then(|partial| partial.guard.as_ref()?.published),
         }

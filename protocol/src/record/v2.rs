@@ -338,6 +338,7 @@ impl Stored {
                 keeping: super::Keeping {
                     by_default: true,
                     has_late_writes: true,
+                    rows_changed: self.rebuild.is_some(),
                     positions: self.watch.as_ref().map(|watch| watch.new.clone()),
                     replaced_by: Some(self.plan_digest),
                 },

@@ -5,6 +5,7 @@ mod columns;
 mod findings;
 mod grants;
 mod hidden;
+mod rollups;
 mod servers;
 mod versions;
 mod views;

@@ -165,8 +165,7 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     replicated.extension.database = serde_json::from_value(json!({"keeperPath": "/databases/db"})).unwrap();
     let (mut rebuilt, mut extension) = (sharded.clone(), serde_json::to_value(&sharded.extension).unwrap());
     extension["rebuild"] = json!({"uid": "u", "proof": "0".repeat(64), "rebalanced": true});
-    extension["rebuild"]["comparison"] =
-        json!({"rows": 7, "rowsLeftOut": 1, "rowsExpiring": 1, "columnsLeftOut": ["note"]});
+    extension["rebuild"]["comparison"] = json!({"rows": 7, "rowsLeftOut": 1, "rowsExpiring": 1, "changesRows": true, "columnsLeftOut": ["note"]});
     rebuilt.extension = serde_json::from_value(extension).unwrap();
     let (mut referring, tables) = (sharded.clone(), crate::checks::references::related());
     let references = &mut referring.extension.references;

@@ -2,9 +2,10 @@
 
 use super::unreachable::Verdicts;
 use super::{Which, gather};
-use crate::api::{ClusterPublication, Restore, Retain};
+use crate::api::{ClusterPublication, PublicationRisk, Restore, Retain};
 use crate::author::Session;
-use crate::cli::exit::{self, REFUSED};
+use crate::cli::display::watch::Followed;
+use crate::cli::exit::{self, BLOCKED, REFUSED};
 use crate::cli::failure::Stop;
 use crate::cli::login::Connection;
 use crate::cli::named;
@@ -12,13 +13,17 @@ use crate::cli::output::note;
 use crate::cli::printed::no_way_back;
 use crate::cli::printed::shell_word;
 use crate::cli::publish::{Place, adjust};
+use crate::cli::risks;
 use crate::cli::shared::{SharedOptions, duration};
 use crate::cli::submit::{Options, Rows, Spec, Submission};
 use crate::cli::target::Table;
 use crate::loader::{Adjustment, Reversal, Target};
 use clap::Args as ClapArgs;
-use clap::builder::NonEmptyStringValueParser;
+use clap::builder::{NonEmptyStringValueParser, TypedValueParser};
+use kube::ResourceExt;
+use kube::api::{DeleteParams, Preconditions};
 use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
+use publication_protocol::types::rule::Rule;
 use publication_protocol::types::text::amount;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -39,6 +44,9 @@ pub(in crate::cli) struct Args {
     /// Restore the table although it lacks the rows that were written since it was replaced.
     #[arg(long)]
     pub(super) hide_new_rows: bool,
+    /// A risk that would otherwise block the rollback.
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = risks::parser(&["StaleViews"]).try_map(|risk| risk.parse::<PublicationRisk>()))]
+    pub(super) accept: Vec<PublicationRisk>,
     /// Give the target's Distributed tables the columns of the restored table, under your ClickHouse login.
     #[arg(long, conflicts_with = "allow_unreachable")]
     pub(super) evolve: bool,
@@ -112,6 +120,9 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
             note(&format!("{} {} back to {restored}.", args.verb(), table.name()));
             let mut spec = restore(submission.spec.clone(), &operation, partitions);
             spec.discard_writes |= args.hide_new_rows;
+            // No backfill can run without a replica, so the status only names those that must follow (N-10).
+            spec.accept =
+                if args.allow_unreachable { vec![PublicationRisk::StaleViews] } else { args.accept.clone() };
             if args.evolve {
                 let unknown = || {
                     Stop::Refused("--evolve: the history does not list that table. Pass --live".to_owned())
@@ -126,9 +137,28 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
         };
         match verdicts {
             Some(verdicts) => verdicts.follow(&object).await,
-            None => submission.follow(&object).await,
+            None => follow(&submission, &object).await,
         }
     })
+}
+
+/// Follows a rollback, and deletes one that lacks `StaleViews`. No edit can add that, and it must not run at some later time (N-10).
+pub(super) async fn follow<K: Followed>(submission: &Submission<'_, K>, object: &K) -> Result<u8, Stop> {
+    let code = submission.follow(object).await?;
+    if code != BLOCKED {
+        return Ok(code);
+    }
+    let (api, name) = (submission.api::<K>(), object.name_any());
+    let blocked = api.get(&name).await?;
+    let mut errors = blocked.publications().into_iter().filter_map(|table| table.status?.error);
+    if !errors.any(|error| error.rule.as_deref() == Some(Rule::N10.id())) {
+        return Ok(code);
+    }
+    let unchanged = Preconditions { resource_version: blocked.resource_version(), uid: None };
+    api.delete(&name, &DeleteParams::default().preconditions(unchanged)).await?;
+    Err(Stop::Refused(format!(
+        "{name} was deleted, so nothing is rolled back. Repeat the command with --accept StaleViews"
+    )))
 }
 
 /// The rollback to `old`, between the statements that keep the Distributed tables in step.
@@ -147,7 +177,7 @@ async fn with_distributed_tables(
     }
     submission.ask_before_alter(spec, &before).await?;
     adjust(&session, &live, &before).await?;
-    let ended = async { submission.follow(&submission.create(spec, &[]).await?).await }.await;
+    let ended = async { follow(submission, &submission.create(spec, &[]).await?).await }.await;
     match ended {
         Ok(0) => adjust(&session, &live, &if_restored).await?,
         Ok(REFUSED) if submission.is_published().await => adjust(&session, &live, &if_restored).await?,

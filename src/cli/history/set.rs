@@ -1,7 +1,7 @@
 //! `rollback set/NAME`: creates the PublicationSet that restores every table which a set replaced, and follows it.
 
 use super::report::History;
-use super::rollback::{Args, restore, rollback_of};
+use super::rollback::{Args, follow, restore, rollback_of};
 use crate::api::{ClusterPublication, Phase, PublicationSet, Retain};
 use crate::cli::failure::Stop;
 use crate::cli::named;
@@ -40,16 +40,18 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     let spec = Spec { cluster_ref, retain: args.retain.map(Retain::of), ..Spec::default() };
     let submission = Submission::<PublicationSet>::new(&options, spec, &["rollback", name]).await?;
     if let Some(earlier) = submission.earlier().await? {
-        return submission.follow(&earlier).await;
+        return follow(&submission, &earlier).await;
     }
     let mut tables = restoring(&set, &named::all(&client, Some(&namespace)).await?).map_err(Stop::Refused)?;
-    tables.iter_mut().for_each(|table| table.discard_writes = args.hide_new_rows);
+    for table in &mut tables {
+        (table.discard_writes, table.accept) = (args.hide_new_rows, args.accept.clone());
+    }
     note(&format!("{} back the {} of set/{name}.", args.verb(), amount(tables.len(), "table")));
     let spec = Spec { tables, ..submission.spec.clone() };
     if args.dry_run {
         return submission.dry_run(&spec, &[]).await;
     }
-    submission.follow(&submission.create(&spec, &[]).await?).await
+    follow(&submission, &submission.create(&spec, &[]).await?).await
 }
 
 /// The `tables` of the rollback. `objects` are the publications of the namespace.

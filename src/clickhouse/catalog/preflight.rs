@@ -142,7 +142,7 @@ async fn read(
 ) -> Result<Stack, Vec<FailedRead>> {
     let (database, names) = (ask.database.as_str(), [ask.target.as_str(), ask.candidate.as_str()]);
     let (needs, reads): (Vec<_>, Vec<_>) = [
-        ((SELECT_SYSTEM, "system.tables"), sql::definitions(&ask.target)),
+        ((SELECT_SYSTEM, "system.tables"), sql::definitions(&ask.target, &ask.rollups)),
         ((SELECT_SYSTEM, "system.tables"), sql::uses_and_definitions(database, &names)),
         ((SELECT_SYSTEM, "system.replicas"), sql::all_paths()),
         ((SELECT_SYSTEM, "system.replicas"), sql::replica_sets(database, &names)),

@@ -3,6 +3,7 @@
 use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
 use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, of_profiles};
 use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
+use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::identity::RETIRED_INFIX;
 use std::collections::BTreeSet;
 
@@ -22,16 +23,20 @@ pub(in crate::clickhouse) fn policies_and_filters(database: &str, names: &[&str]
 
 /// Views, dictionaries and forwarding tables, of any database, whose text may name or match the target, or is not shown. The
 /// condition only spares the answer texts that cannot; whether a text refers to a name is told by its tokens. And every
-/// control table, which a probe of the cluster may not have been allowed to see (B-5).
-pub fn definitions(target: &str) -> Inner {
+/// control table, which a probe of the cluster may not have been allowed to see (B-5), and the `rollups` (N-10).
+pub fn definitions(target: &str, rollups: &[TableName]) -> Inner {
+    let is_rollup = |name: &TableName| {
+        format!(" OR (database = {} AND name = {})", literal(&name.database), literal(&name.table))
+    };
     Inner(format!(
         "SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables \
          WHERE {OWN_DATABASES} AND (({} AND if(create_table_query = '', NOT {IS_BUILT_IN}, \
          position(create_table_query, {}) > 0 OR match(create_table_query, '(?i)[^a-z]merge[(]'))) \
-         OR (engine = 'KeeperMap' AND name = {}))",
+         OR (engine = 'KeeperMap' AND name = {}){})",
         uses_tables(),
         literal(plain_part(target)),
-        literal(CONTROL_TABLE_NAME)
+        literal(CONTROL_TABLE_NAME),
+        String::from_iter(rollups.iter().map(is_rollup))
     ))
 }
 

@@ -126,7 +126,7 @@ pub async fn stale_views(s: &mut Stage) -> Result<()> {
     let accepting = Publication { name: format!("{}-accepting", first.name), ..first }
         .with(json!({"accept": ["StaleViews"]}));
     publish(s, &accepting, "Succeeded", "").await?;
-    command(s, "rollback", &[], 0).await?;
+    command(s, "rollback", &["--accept", "StaleViews"], 0).await?;
 
     // A set that has the view's table needs nothing.
     let orders = candidate(s, "pub_2", 3).await?;

@@ -4,6 +4,7 @@ mod copies;
 mod deletions;
 mod judge;
 mod partitions;
+mod rollups;
 mod tables;
 mod updates;
 
@@ -19,7 +20,7 @@ use publication_e2e::poll::{Seen, eventually};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-pub const AREA: &[&[Case]] = &[CASES];
+pub const AREA: &[&[Case]] = &[CASES, rollups::CASES];
 
 const CASES: &[Case] = &[
     case("races_on_two_replicas", 2, |s| Box::pin(judge::races(s, 1))),

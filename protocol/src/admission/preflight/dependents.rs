@@ -9,6 +9,7 @@
 //! candidate's (to retire the predecessor, or to publish where there is no target).
 
 use super::breakage::Swap;
+use super::coverage;
 use super::usage::{Usage, shown};
 use super::{Definition, DependentKind, Grant, ReplicaFacts};
 use crate::sql::engine::EngineName;
@@ -39,7 +40,8 @@ const LATER_INSERTS: &str = "This does not stop the publication. A materialized 
 
 const COVER_THE_POLICY: &str = "Create the policy on db.*, or grant its users single tables instead of db.* and accept RowPolicy. A publication can also keep no old table, with retain.seconds: 0.";
 const COVER_THE_REVOKE: &str = "Revoke it on the prefix too, as in ON db.table*, or grant single tables instead of db.*. A publication can also keep no old table, with retain.seconds: 0.";
-const BACKFILL_VIEWS: &str = "Accept StaleViews (--accept StaleViews), and afterwards run `backfill` on the view's table. Or publish that table together with this one, in a PublicationSet.";
+const BACKFILL_VIEWS: &str = "Accept StaleViews, and afterwards run `backfill --accept RecomputedValues,LostHistory` on the view's table. Or publish that table together with this one, in a PublicationSet.";
+const COVER_PARTITIONS: &str = "List every partition of the view's table that these rows count in, or publish that table whole. Or accept StaleViews, and afterwards run `backfill --accept RecomputedValues,LostHistory` on it.";
 
 /// What this publication does, beside the swap, that its dependents have to bear.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -48,10 +50,13 @@ pub(super) struct Effects {
     pub(super) keeps_old_rows: bool,
     /// The candidate was live before, so the target's policies fit it.
     pub(super) is_rollback: bool,
-    /// N-10: the author has accepted that, or the rows are not new.
-    pub(super) may_leave_views_stale: bool,
-    /// N-10: the other tables of the set.
-    pub(super) also_published: Vec<TableName>,
+    /// N-10: the candidate has the rows of the target, as that of a rebuild does.
+    pub(super) keeps_the_rows: bool,
+    pub(super) accepts_stale_views: bool,
+    /// The partitions that are replaced. It is empty for the whole table.
+    pub(super) partitions: Vec<String>,
+    /// N-10: the other tables of the set, each with such a list.
+    pub(super) also_published: BTreeMap<TableName, Vec<String>>,
 }
 
 /// How an object depends on a name. Orders and groups the findings.
@@ -75,11 +80,22 @@ enum Bar {
     /// It does not cover the retained table, which stands against that until its kind is accepted. With the remedy.
     Uncovered(&'static str),
     /// A materialized view that is not run for the new rows. The platform must accept its kind, and the author the risk.
-    Stale,
+    Stale(Staleness),
     /// A server would refuse to rename the name.
     Refused,
     /// It would fail or give wrong rows afterwards. With the remedy.
     Broken(Rule, &'static str),
+}
+
+/// N-10: why the table of a materialized view would no longer agree with the target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Staleness {
+    /// The author has accepted that.
+    Accepted,
+    /// It is not published with the target.
+    Left,
+    /// The set replaces partitions of it, but not all that the target's rows may count in.
+    Uncovered,
 }
 
 impl Bar {
@@ -102,10 +118,25 @@ pub(super) fn findings(
             found.entry(one).or_default().push(replica);
         }
     }
-    found.iter().map(|(one, replicas)| finding(names, accepted, one, &replicas.join(", "))).collect()
+    let definitions = || replicas.iter().flat_map(|(_, facts)| &facts.definitions);
+    // A view without TO stands for its own table.
+    let rollup = |one: &Use| {
+        let mut views = definitions().filter(|view| shown(&view.name) == one.object);
+        views
+            .find_map(|view| Usage::of(view)?.destination())
+            .map_or_else(|| one.object.clone(), |table| shown(&table))
+    };
+    found.iter().map(|(one, on)| finding(names, accepted, one, &on.join(", "), || rollup(one))).collect()
 }
 
-fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, replicas: &str) -> Finding {
+/// `rollup` names the table that the dependent fills, if that is a materialized view.
+fn finding(
+    names: &Names,
+    accepted: &BTreeSet<DependentKind>,
+    one: &Use,
+    replicas: &str,
+    rollup: impl Fn() -> String,
+) -> Finding {
     let said = format!("dependents: {} {} {} on {replicas}", one.what, one.object, one.how);
     let code = ErrorCode::DependentsPresent;
     if let Bar::Broken(rule, remedy) = one.bar {
@@ -127,7 +158,7 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, replica
         return Rule::B12.blocks(code, message).remedied(remedy);
     }
     match one.kind {
-        Some(kind) if matches!(one.bar, Bar::Accepted | Bar::Stale) && !accepted.contains(&kind) => {
+        Some(kind) if matches!(one.bar, Bar::Accepted | Bar::Stale(_)) && !accepted.contains(&kind) => {
             // Without a policy or a grant, rows or columns would be open to whom they are closed now.
             let (way, remedy) = match kind {
                 DependentKind::RowPolicy => ("", Some(POLICY_WAYS)),
@@ -138,19 +169,32 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, replica
             let message = format!("{said}; {way}add {kind} to accept.dependents of the PublicationCluster");
             Rule::B9.blocks(code, message).remedied(remedy)
         }
-        Some(_) if one.bar == Bar::Stale => {
-            let message = format!(
-                "{said}, and is not run for the published rows; add {} to spec.accept",
-                Risk::StaleViews
-            );
-            Rule::N10.blocks(code, message).remedied(BACKFILL_VIEWS).unless_accepted(Risk::StaleViews)
-        }
+        Some(_) if let Bar::Stale(staleness) = one.bar => stale(staleness, &said, &rollup()),
         Some(DependentKind::View) if one.bar == Bar::Told => {
             Rule::N5.warns(code, said).remedied(remedies::VIEW_KEPT)
         }
         Some(DependentKind::MaterializedView) => Rule::B9.warns(code, said).remedied(LATER_INSERTS),
         Some(_) | None => Rule::B9.warns(code, said).remedied(NOT_IN_THE_WAY),
     }
+}
+
+fn stale(staleness: Staleness, said: &str, rollup: &str) -> Finding {
+    let (code, risk) = (ErrorCode::DependentsPresent, Risk::StaleViews);
+    let (why, remedy) = match staleness {
+        Staleness::Accepted => {
+            let next = format!("afterwards run `backfill {rollup} --accept RecomputedValues,LostHistory`");
+            return Rule::B9.warns(code, format!("{said}; {next}")).remedied(LATER_INSERTS);
+        }
+        Staleness::Left => {
+            (format!("is not run for the published rows, so {rollup} would not match them"), BACKFILL_VIEWS)
+        }
+        Staleness::Uncovered => (
+            format!("the set's partitions of {rollup} do not provably cover the rows that change"),
+            COVER_PARTITIONS,
+        ),
+    };
+    let message = format!("{said}, and {why}; add {risk} to spec.accept");
+    Rule::N10.blocks(code, message).remedied(remedy).unless_accepted(risk)
 }
 
 /// The kind of a definition with this engine, and what it is called. Forwarding tables matter only if they would break.
@@ -259,8 +303,8 @@ fn of_definition(
                 Some(None) if definition.engine == "View" => {
                     (format!("reads {name} (the candidate keeps every column that it uses)"), Bar::Told)
                 }
-                _ if of_target && goes_stale(definition, usage, effects) => {
-                    (format!("reads {name}"), Bar::Stale)
+                _ if of_target && let Some(staleness) = staleness(&table, usage, facts, effects) => {
+                    (format!("reads {name}"), Bar::Stale(staleness))
                 }
                 _ => (format!("reads {name}"), bar),
             });
@@ -283,12 +327,32 @@ fn of_definition(
     found
 }
 
-/// Whether a view that reads the target would no longer agree with it, unnoticed. A refreshable one catches up by itself (N-10).
-fn goes_stale(view: &Definition, usage: &Usage<'_>, effects: &Effects) -> bool {
-    view.engine.is_materialized_view()
-        && Refreshable::of(&view.create_query).is_none()
-        && !effects.may_leave_views_stale
-        && !effects.also_published.iter().any(|table| usage.writes(table))
+/// Why a view that reads the target would no longer agree with it. A refreshable one catches up by itself (N-10).
+fn staleness(
+    target: &TableName,
+    view: &Usage<'_>,
+    facts: &ReplicaFacts,
+    effects: &Effects,
+) -> Option<Staleness> {
+    let is_fired = view.of.engine.is_materialized_view() && Refreshable::of(&view.of.create_query).is_none();
+    if !is_fired || effects.keeps_the_rows {
+        return None;
+    }
+    let replaced = |name: &TableName, partitions| {
+        let definition = facts.definitions.iter().find(|table| table.name == *name)?;
+        Some(coverage::Replaced { definition, partitions })
+    };
+    let staleness = match effects.also_published.iter().find(|(table, _)| view.writes(table)) {
+        None => Staleness::Left,
+        Some((_, partitions)) if partitions.is_empty() => return None,
+        Some((rollup, partitions)) => {
+            match replaced(target, &effects.partitions).zip(replaced(rollup, partitions)) {
+                Some((source, rollup)) if rollup.covers(&source, view) => return None,
+                _ => Staleness::Uncovered,
+            }
+        }
+    };
+    Some(if effects.accepts_stale_views { Staleness::Accepted } else { staleness })
 }
 
 fn of_configured<'a>(

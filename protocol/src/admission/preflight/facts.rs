@@ -22,6 +22,8 @@ pub struct PreflightAsk {
     pub zookeeper_path: String,
     /// That of the target: whatever lies below it goes when the old table is dropped.
     pub replaced_path: Option<String>,
+    /// N-10: the other tables of the set of which only partitions are replaced. Their definitions are read too.
+    pub rollups: Vec<TableName>,
     /// Whether to scan the DDL queue for older, unfinished entries. A scan reads the whole queue from Keeper, so an
     /// admission on the way to a dispatch does not ask: an entry that waits behind another is seen, and named, when
     /// it does not progress. `plan` asks.
@@ -32,7 +34,16 @@ impl PreflightAsk {
     /// Asks about these two tables, without the queue's backlog.
     pub(crate) fn of(names: &Names, zookeeper_path: String, replaced_path: Option<String>) -> Self {
         let Names { cluster, database, target, candidate, .. } = names.clone();
-        Self { cluster, database, target, candidate, zookeeper_path, replaced_path, backlog: false }
+        Self {
+            cluster,
+            database,
+            target,
+            candidate,
+            zookeeper_path,
+            replaced_path,
+            rollups: Vec::new(),
+            backlog: false,
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 pub mod aftermath;
 mod breakage;
 pub(crate) mod columns;
+mod coverage;
 mod dependents;
 pub mod drop_limit;
 mod facts;

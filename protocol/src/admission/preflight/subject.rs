@@ -121,16 +121,24 @@ impl Subject {
         self.protects_rows = !self.partial && terms.watches_writes() && !terms.discards_writes;
         self.is_rebuild = terms.rebuild.is_some();
         self.is_rollback = terms.retention.restores.is_some();
+        let siblings = terms.references.siblings.iter();
         self.effects = Effects {
             is_rollback: self.is_rollback,
             keeps_old_rows: self.replaces && terms.retention.seconds.is_some() && !self.is_rollback,
-            may_leave_views_stale: terms.accepts_stale_views || self.is_rebuild || self.is_rollback,
-            also_published: terms.references.siblings.iter().map(|other| other.table.clone()).collect(),
+            keeps_the_rows: self.is_rebuild,
+            accepts_stale_views: terms.accepts_stale_views,
+            partitions: terms.partitions.list.clone(),
+            also_published: siblings.map(|other| (other.table.clone(), other.partitions.clone())).collect(),
         };
         if allows_empty_shards(rows, terms) || self.partial {
             self.empty_shards.clear();
         }
         self
+    }
+
+    /// N-10: notes that the candidate has the rows of the target, so that no view goes stale.
+    pub(crate) fn keeps_the_rows(&mut self) {
+        self.effects.keeps_the_rows = true;
     }
 
     /// V-4: with the replicas that were taken out of the answer.
@@ -150,7 +158,11 @@ impl Subject {
             Some(table.as_ref()?.iter().find(|identity| identity.is_replicated())?.zookeeper_path.clone())
         };
         let replaced = if self.partial { &self.candidate } else { &self.target };
-        PreflightAsk::of(names, path(&self.candidate).unwrap_or_default(), path(replaced))
+        let in_part = self.effects.also_published.iter().filter(|(_, partitions)| !partitions.is_empty());
+        PreflightAsk {
+            rollups: in_part.map(|(table, _)| table.clone()).collect(),
+            ..PreflightAsk::of(names, path(&self.candidate).unwrap_or_default(), path(replaced))
+        }
     }
 
     /// All findings, worst first.

@@ -22,7 +22,7 @@ pub(super) struct Usage<'a> {
     /// The columns that it has itself.
     pub(super) declared: Vec<Column>,
     /// A view's query, a table's engine or a dictionary's source. A source is followed by the SQL in its strings.
-    body: Vec<Token>,
+    pub(super) body: Vec<Token>,
 }
 
 impl<'a> Usage<'a> {
@@ -47,7 +47,17 @@ impl<'a> Usage<'a> {
 
     /// Whether it is a materialized view with this table behind `TO`.
     pub(super) fn writes(&self, table: &TableName) -> bool {
-        self.head.windows(4).any(|four| four[0].is_word("TO") && begins_with_table(&four[1..], table))
+        self.destination().as_ref() == Some(table)
+    }
+
+    /// The table behind the `TO` of a materialized view.
+    pub(super) fn destination(&self) -> Option<TableName> {
+        self.head.windows(4).find_map(|four| match four {
+            [to, database, Token::Symbol('.'), table] if to.is_word("TO") => {
+                Some(TableName { database: name(database)?.to_owned(), table: name(table)?.to_owned() })
+            }
+            _ => None,
+        })
     }
 
     pub(super) fn reads(&self, table: &TableName) -> bool {

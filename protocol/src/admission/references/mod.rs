@@ -44,7 +44,7 @@ pub(in crate::admission) struct Publishing {
     /// the candidate is the generation that this operation replaced, under the name that it has now.
     restores: Option<Digest>,
     /// T-1: only these partitions are replaced. Empty for the whole table.
-    partitions: Vec<String>,
+    pub(in crate::admission) partitions: Vec<String>,
     /// The tables that its `spec.references` names.
     parents: Vec<TableName>,
 }

@@ -269,7 +269,11 @@ pub(super) fn room(it: &Examination<'_>, found: &mut Examined) -> Result<(), Sto
 
 /// The last check does not repeat this step: nothing in it can make a statement hit the wrong table.
 pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    let Some(subject) = &found.subject else { return Ok(()) };
+    let restores_same_rows = it.restores_same_rows(found)?;
+    let Some(subject) = &mut found.subject else { return Ok(()) };
+    if restores_same_rows {
+        subject.keeps_the_rows();
+    }
     let facts = it.facts.preflight.as_ref().ok_or_else(|| Read::Preflight(subject.ask(&found.names)))?;
     let mut findings = subject.judge(&found.names, &it.intent.accepted, facts);
     findings.splice(..0, rebuild::marked(&found.names, facts).filter(|_| it.intent.terms.rebuild.is_none()));
@@ -333,6 +337,15 @@ impl<'a> Examination<'a> {
     fn writes(&self, names: &Names, tables: &[ReplicaTables]) -> Result<Writes<'a>, Stop> {
         let answer = self.facts.creations.as_ref().ok_or_else(|| Read::Creations(names.clone()))?;
         Ok(Writes::of(tables, self.stored.map(|stored| &stored.record), answer)?)
+    }
+
+    /// N-10: whether this is the rollback of a rebuild that has changed no row, and whose table has had no write since.
+    fn restores_same_rows(&self, found: &Examined) -> Result<bool, Stop> {
+        let restores = self.intent.terms.retention.restores;
+        let kept = self.generations().into_iter().find(|kept| Some(kept.operation) == restores);
+        let kept = kept.filter(|kept| kept.rebuilt && !kept.keeping.rows_changed);
+        let Some((kept, admitted)) = kept.zip(found.admitted.as_ref()) else { return Ok(false) };
+        Ok(self.writes(&found.names, &admitted.by_replica)?.is_as_rebuilt(kept.operation))
     }
 
     /// G-7: the positions that the record keeps. None for partitions, which are guarded by a delay.

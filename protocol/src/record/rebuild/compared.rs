@@ -15,6 +15,9 @@ pub struct Compared {
     /// Of the rows that are left out, these have expired by a TTL of either table, or expire soon.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub rows_expiring: u64,
+    /// The rebuild was allowed to leave out, merge or recompute rows, so the two tables may give a view other results (N-10).
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub changes_rows: bool,
 }
 
 pub(super) fn is_zero<T: Default + PartialEq>(number: &T) -> bool {

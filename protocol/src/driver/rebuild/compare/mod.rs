@@ -110,13 +110,14 @@ impl Comparer {
         copy: &mut CopyState,
         copiers: &[Copier<'_>],
     ) -> Step<Option<Vec<Option<Contents>>>> {
+        let changes_rows = run.request.changes_rows();
         let step = &mut Comparing::new(run, method, copiers, copy);
         if !self.compare(step).await? {
             return Ok(None);
         }
         let columns = BTreeSet::from_iter(method.each_in_use().flat_map(|it| &it.criteria.columns_left_out));
         let columns_left_out = columns.into_iter().take(COLUMNS_NAMED).cloned().collect();
-        let mut compared = Compared { columns_left_out, ..Compared::default() };
+        let mut compared = Compared { columns_left_out, changes_rows, ..Compared::default() };
         self.totals.count(step, &mut compared);
         self.partitions.count(step, &mut compared);
         let earlier_ms = self.partitions.changed_since_ms(step);
