@@ -60,7 +60,7 @@ spec:
                     `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
                     backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
                     `RepeatedRows`: with `replicate`, a row that several copies have counts once for each, or comes back although one has deleted it; or a table that becomes a `MergeTree` shows rows that `FINAL` hid.
-                    `RecomputedValues`: a backfill gives stored rows what a JOIN, a dictionary or `now()` gives today, or the values of another order of the inserts.
+                    `RecomputedValues`: a backfill changes stored values to what the views give today, which also undoes corrections by hand.
                     `StaleViews`: the materialized views that read the target do not see a backfill's rows.
                   enum:
                   - LostInserts

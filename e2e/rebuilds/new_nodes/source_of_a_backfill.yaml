@@ -11,18 +11,16 @@ steps:
       INSERT INTO raw SELECT number % 10, intDiv(number, 100), number FROM numbers(200);
       ALTER TABLE raw DETACH PARTITION 0;
       ALTER TABLE raw DROP DETACHED PARTITION 0 SETTINGS allow_drop_detached = 1;
-      -- The table must be older than the tolerance of 5 seconds.
-      SELECT sleepEachRow(1) FROM numbers(7) SETTINGS max_block_size = 1;
       DETACH TABLE raw SYNC;
       SYSTEM DROP REPLICA 'r1' FROM ZKPATH '/{db}/raw';
       ATTACH TABLE raw;
       SYSTEM RESTORE REPLICA {db}.raw;
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: [LostHistory, Keeper nodes], untouched: true}
+  - expect: {status: Blocked, error: ["would change (10 keys)", RecomputedValues]}
   - rows:
       of: SELECT user, avgMerge(mean_bytes) FROM target GROUP BY user
       equal: SELECT number % 10 AS user, avg(number) FROM numbers(200) GROUP BY user
-  - change: {accept: [LostHistory]}
+  - change: {accept: [RecomputedValues]}
   - expect: {status: Succeeded}
   - rows:
       of: SELECT user, avgMerge(mean_bytes) FROM target GROUP BY user

@@ -34,7 +34,6 @@ use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::space::storage::Storage;
 use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::rebuild::table::side::Structure;
-use publication_protocol::rebuild::variants::backfill::losses::Past;
 use publication_protocol::rebuild::variants::replicate::readers::Configuration;
 use publication_protocol::rebuild::writers::query_log::{RefusedInserts, Seen, Writer};
 use publication_protocol::rebuild::writers::refresh::Refresh;
@@ -399,10 +398,6 @@ impl Tables for Ports {
         Ok(all)
     }
 
-    async fn past(&self, _: &ServerUuid, view: &TableName, _: &Table, _: &Table) -> Result<Past, Finding> {
-        panic!("the rows of {view:?} show every loss")
-    }
-
     async fn paused_tables(&self) -> Result<BTreeSet<TableName>, Finding> {
         Ok(BTreeSet::new())
     }
@@ -460,8 +455,19 @@ impl QueryLog for Ports {
         panic!("no view joins {tables:?}")
     }
 
-    async fn logged_creation(&self, _: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
-        panic!("Keeper knows when {table:?} was created")
+    /// The simulated tables are older than the log.
+    async fn logged_creation(&self, _: &TableName) -> Result<Option<u64>, Finding> {
+        Ok(None)
+    }
+
+    async fn rollup_altered(
+        &self,
+        target: &TableName,
+        _: &[TableName],
+        _: &[TableName],
+        _: u64,
+    ) -> Result<bool, Finding> {
+        panic!("no log has the creation of {target:?}")
     }
 
     async fn readers_of_all_replicas(&self, _: &Names, _: u64) -> Result<BTreeSet<String>, Finding> {

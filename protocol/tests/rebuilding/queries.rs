@@ -9,8 +9,8 @@ use super::task::{TWO_SHARDS, Task, shard_of_server};
 use crate::support::build::OLD;
 use crate::support::world::Inner;
 use publication_protocol::driver::rebuild::port::{
-    Checksum, ChecksumOf, Comparison, CountOf, ExpiredRows, HourlySum, Losses, LostHistory, Outlook, Queries,
-    Reading, Sought, Successor, TextOf,
+    Checksum, ChecksumOf, Comparison, CountOf, DifferingKeys, ExpiredRows, HourlySum, Losses, Outlook,
+    Queries, Reading, Sought, Successor, TextOf,
 };
 use publication_protocol::observation::parts::Ends;
 use publication_protocol::observation::rebuild::Both;
@@ -19,7 +19,7 @@ use publication_protocol::rebuild::comparison::criteria::LAST_HOUR;
 use publication_protocol::rebuild::comparison::division::{Border, Keys};
 use publication_protocol::rebuild::comparison::identity::Scan;
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::method::history::Loss;
+use publication_protocol::rebuild::method::history::Difference;
 use publication_protocol::rebuild::variants::replicate::shared::{Overlap, Probe};
 use publication_protocol::record::rebuild::Sum;
 use publication_protocol::sql::parse::TableName;
@@ -102,7 +102,14 @@ impl Answering<'_> {
     }
 
     /// Each row is a key of its own.
-    fn lost(&self, ranges: &Ranges, keys: &Keys, across: Option<&Across>) -> Result<Vec<LostHistory>, u32> {
+    fn lost(&self, ranges: &Ranges, keys: &Keys, across: Option<&Across>) -> Result<Vec<DifferingKeys>, u32> {
+        if self
+            .method
+            .recomputation()
+            .is_some_and(|views| !views.history.refused.contains(&Difference::Missing))
+        {
+            return Ok(Vec::new());
+        }
         let mapping = &self.method.mapping;
         let (mut settled, mut recomputed) = (Vec::new(), Vec::new());
         for at in if across.is_some() { self.one_of_each_shard()? } else { vec![self.at] } {
@@ -120,7 +127,11 @@ impl Answering<'_> {
         settled.retain(|part| part.rows.iter().any(|(id, _)| !recomputed.contains(id)));
         Ok(settled
             .iter()
-            .map(|it| LostHistory { partition: it.partition.to_string(), cause: Loss::Missing })
+            .map(|it| DifferingKeys {
+                partition: it.partition.to_string(),
+                difference: Difference::Missing,
+                count: 1,
+            })
             .collect())
     }
 
@@ -193,13 +204,13 @@ impl Queries for Query<'_> {
         self.of_both(|_| Ok(Vec::new())).await
     }
 
-    async fn lost_history(
+    async fn differing_keys(
         self,
         ranges: Ranges,
         keys: Keys,
         _: u64,
         across: Option<Across>,
-    ) -> Answer<Vec<LostHistory>> {
+    ) -> Answer<Vec<DifferingKeys>> {
         self.of_both(|it| it.lost(&ranges, &keys, across.as_ref())).await
     }
 

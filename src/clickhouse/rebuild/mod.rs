@@ -18,7 +18,6 @@ use super::catalog::ReplicaCatalog;
 use super::ddl::DistributedDdl;
 use super::ddl::partitions::all_know;
 use super::sql::rebuild::{self as sql, logged};
-use super::stack::Stack;
 use super::transport::connection::Connection;
 use super::workload;
 use crate::environment::{System, now};
@@ -32,17 +31,14 @@ use publication_protocol::driver::rebuild::port::{
     Description, Dictionary, Effort, Logged, Merges, Order, Process, Queries, QueryLog, Rows, Statements,
     Tables, Workloads,
 };
-use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::mutation::Mutation;
 use publication_protocol::observation::parts::{Ends, Part};
-use publication_protocol::observation::rebuild::Table;
 use publication_protocol::observation::unread::read_failure;
 use publication_protocol::rebuild::candidate::redesign::clue::Clue;
 use publication_protocol::rebuild::comparison::identity::Scan;
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::space::storage::Storage;
 use publication_protocol::rebuild::table::column::Column;
-use publication_protocol::rebuild::variants::backfill::losses::Past;
 use publication_protocol::rebuild::variants::replicate::readers::Configuration;
 use publication_protocol::rebuild::variants::replicate::separate::Listed;
 use publication_protocol::rebuild::writers::query_log::{RefusedInserts, Seen, Writer};
@@ -262,18 +258,6 @@ impl Tables for Servers<'_> {
         .await
     }
 
-    async fn past(
-        &self,
-        server: &ServerUuid,
-        view: &TableName,
-        source: &Table,
-        target: &Table,
-    ) -> Result<Past, Finding> {
-        let endpoint = self.system.endpoint(server).await?;
-        let mut stack = self.system.stack(endpoint, &sql::past::reads(view, source, target)).await?;
-        past_of(&mut stack).map_err(|failure| read_failure(endpoint.label(), failure))
-    }
-
     async fn paused_tables(&self) -> Result<BTreeSet<TableName>, Finding> {
         let rows = self.system.rows_of_all(sql::paused_tables).await?;
         Ok(rows.into_iter().map(|(database, table)| TableName { database, table }).collect())
@@ -340,12 +324,24 @@ impl QueryLog for Servers<'_> {
         Ok(each.iter().flatten().any(|rows| !rows.is_empty()))
     }
 
-    async fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
-        let logged = self
+    async fn logged_creation(&self, table: &TableName) -> Result<Option<u64>, Finding> {
+        let each = self.system.logged::<(u64,)>(|| sql::past::creation(table)).await?;
+        // A server without it gives `None`, which is the least.
+        Ok(each.into_iter().map(|rows| Some(rows?.pop()?.0)).min().flatten())
+    }
+
+    async fn rollup_altered(
+        &self,
+        target: &TableName,
+        sources: &[TableName],
+        views: &[TableName],
+        since_ms: u64,
+    ) -> Result<bool, Finding> {
+        let each = self
             .system
-            .logged_at(self.system.endpoint(server).await?, sql::past::logged_creation(table))
+            .logged::<(String,)>(|| sql::past::alterations(target, sources, views, since_ms))
             .await?;
-        Ok(logged.and_then(|mut rows| rows.pop()).map_or(0, |(seconds,)| seconds))
+        Ok(each.iter().any(|rows| rows.as_ref().is_none_or(|found| !found.is_empty())))
     }
 
     async fn readers_of_all_replicas(
@@ -425,22 +421,4 @@ impl Statements for Servers<'_> {
         let sender = self.sender();
         join_all(orders.iter().map(|order| sender.send_allowed(order))).await
     }
-}
-
-fn past_of(stack: &mut Stack) -> Result<Past, ReadFailure> {
-    let (view_seconds,) = stack.rows()?.pop().unwrap_or_default();
-    let (source_seconds,) = stack.rows()?.pop().unwrap_or_default();
-    let (source_nodes_seconds,) = stack.rows()?.pop().unwrap_or_default();
-    let mutations = stack.rows()?;
-    let (target_seconds, target_zxid) = stack.rows()?.pop().unwrap_or_default();
-    let partitions = stack.rows::<(String, u64)>()?.into_iter().collect();
-    Ok(Past {
-        view_seconds,
-        target_seconds,
-        target_zxid,
-        source_seconds,
-        source_nodes_seconds,
-        mutations,
-        partitions,
-    })
 }

@@ -10,14 +10,14 @@ use crate::clickhouse::sql::rebuild::{
 };
 use clickhouse::{RowOwned, RowRead};
 use publication_protocol::driver::rebuild::port::{
-    Checksum, ChecksumOf, Comparison, CountOf, Effort, ExpiredRows, HourlySum, Losses, LostHistory, Outlook,
-    Queries, Reading, Sought, Successor, TextOf,
+    Checksum, ChecksumOf, Comparison, CountOf, DifferingKeys, Effort, ExpiredRows, HourlySum, Losses,
+    Outlook, Queries, Reading, Sought, Successor, TextOf,
 };
 use publication_protocol::observation::parts::Ends;
 use publication_protocol::rebuild::chunks::chunk::{Across, ByShard, Chunk, Ranges};
 use publication_protocol::rebuild::comparison::division::{Border, Keys};
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::method::history::Loss;
+use publication_protocol::rebuild::method::history::Difference;
 use publication_protocol::rebuild::variants::replicate::shared::{Overlap, Probe};
 use publication_protocol::record::rebuild::Sum;
 use publication_protocol::types::identity::ServerUuid;
@@ -158,17 +158,19 @@ impl Queries for Query<'_> {
         self.rows(query, &[]).await.map(Ends::from_iter)
     }
 
-    async fn lost_history(
+    async fn differing_keys(
         self,
         ranges: Ranges,
         keys: Keys,
         now_seconds: u64,
         across: Option<Across>,
-    ) -> Answer<Vec<LostHistory>> {
+    ) -> Answer<Vec<DifferingKeys>> {
         let history = &self.method.recomputation().ok_or(QueryError::NoAnswer)?.history;
-        let query = history::lost(self.method, history, &ranges, &keys, now_seconds, across.as_ref());
-        let named = |(partition, cause): (String, u64)| {
-            Ok(LostHistory { partition, cause: *Loss::ALL.get(cause as usize).ok_or(QueryError::NoAnswer)? })
+        let query =
+            history::differing_keys(self.method, history, &ranges, &keys, now_seconds, across.as_ref());
+        let named = |(partition, index, count): (String, u64, u64)| {
+            let difference = *Difference::ALL.get(index as usize).ok_or(QueryError::NoAnswer)?;
+            Ok(DifferingKeys { partition, difference, count })
         };
         self.rows(query, &[]).await?.into_iter().map(named).collect()
     }

@@ -22,7 +22,7 @@ pub(super) struct SystemTables {
 }
 
 impl SystemTables {
-    pub(super) async fn stack(&self, endpoint: &Endpoint, reads: &[Inner]) -> Result<Stack, Finding> {
+    async fn stack(&self, endpoint: &Endpoint, reads: &[Inner]) -> Result<Stack, Finding> {
         let read = Stack::read(&self.connection, endpoint, reads).await;
         read.map_err(|failure| read_failure(endpoint.label(), failure))
     }

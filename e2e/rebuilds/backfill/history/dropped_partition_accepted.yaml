@@ -25,11 +25,11 @@ steps:
       INSERT INTO raw SELECT * FROM page_views WHERE id BETWEEN 500 AND 2499;
       ALTER TABLE raw DROP PARTITION 202601;
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: [LostHistory, vanish, ": 202601"], notInError: ["202602"]}
+  - expect: {status: Blocked, error: [LostHistory, vanish, ": 202601; stored values would change", ": 202602", and RecomputedValues]}
   - sql: |
       TRUNCATE TABLE wanted;
       INSERT INTO wanted SELECT toDate(at) AS day, site, count() AS views, sum(bytes) AS traffic FROM raw GROUP BY day, site;
-  - change: {accept: [LostHistory]}
+  - change: {accept: [LostHistory, RecomputedValues]}
   - expect: {status: Succeeded}
   - rows:
       of: SELECT * FROM target FINAL

@@ -25,8 +25,8 @@ steps:
       INSERT INTO raw SELECT * FROM page_views WHERE id BETWEEN 500 AND 2499;
       ALTER TABLE raw DROP PARTITION 202601;
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: [LostHistory, vanish, ": 202601"], notInError: ["202602"]}
-  - change: {backfill: {keepPartitions: ["202601"]}}
+  - expect: {status: Blocked, error: [LostHistory, vanish, ": 202601; stored values would change", ": 202602", and RecomputedValues]}
+  - change: {backfill: {keepPartitions: ["202601"]}, accept: [RecomputedValues]}
   - expect: {status: Succeeded}
   - rows:
       of: SELECT * FROM target FINAL

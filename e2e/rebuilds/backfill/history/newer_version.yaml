@@ -28,7 +28,7 @@ steps:
   - sql: |
       TRUNCATE TABLE wanted;
       INSERT INTO wanted SELECT visitor, path AS page, at AS seen FROM raw;
-  - change: {accept: [LostHistory]}
+  - change: {accept: [LostHistory, RecomputedValues]}
   - expect: {status: Succeeded}
   - rows:
       of: SELECT * FROM target FINAL

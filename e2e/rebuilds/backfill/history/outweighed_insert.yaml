@@ -25,11 +25,11 @@ steps:
       INSERT INTO raw SELECT * FROM page_views WHERE id BETWEEN 500 AND 2499;
       INSERT INTO target SELECT day, site, 1, 1 FROM target WHERE day = '2026-02-03' LIMIT 1;
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: [LostHistory, directly]}
+  - expect: {status: Blocked, error: [RecomputedValues, ": 202602"]}
   - sql: |
       TRUNCATE TABLE wanted;
       INSERT INTO wanted SELECT toDate(at) AS day, site, count() AS views, sum(bytes) AS traffic FROM raw GROUP BY day, site;
-  - change: {accept: [LostHistory]}
+  - change: {accept: [RecomputedValues]}
   - expect: {status: Succeeded}
   - rows:
       of: SELECT * FROM target FINAL

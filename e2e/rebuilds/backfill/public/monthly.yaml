@@ -40,7 +40,6 @@ steps:
   - rebuild: {candidate: target__pub_new, backfill: {}, maxChunkRows: 500}
   - expect:
       status: Succeeded
-      warnings: ["not compared: mean, slow"]
       meanwhile:
         everyMilliseconds: 500
         sql: |

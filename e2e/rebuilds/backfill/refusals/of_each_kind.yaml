@@ -1,4 +1,4 @@
-# One message names a loss of rows, a row policy and a Buffer table.
+# One message names a row policy and a Buffer table.
 # proves: Y-12
 steps:
   - sql: |
@@ -18,9 +18,8 @@ steps:
         SELECT number, number % 5, intHash32(number) % 200, toDateTime('2026-01-29', 'UTC') + number * 7919 % 500009,
         concat('/', toString(number % 7)), number % 1000, number % 97 / 10, ['de', 'fr', NULL][number % 3 + 1],
         arrayMap(n -> toString(n), range(number % 3)) FROM numbers(100, 100);
-      ALTER TABLE raw DELETE WHERE id % 2 = 0;
       CREATE ROW POLICY some ON raw USING id % 3 TO {db}_rebuilder;
       CREATE TABLE target_all AS target ENGINE = Buffer({db}, target, 1, 1, 1, 9, 9, 999, 999);
       CREATE MATERIALIZED VIEW to_buffer TO target_all AS SELECT site, at FROM raw;
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: ["refused for 3 reasons"], untouched: true}
+  - expect: {status: Blocked, error: ["refused for 2 reasons"], untouched: true}

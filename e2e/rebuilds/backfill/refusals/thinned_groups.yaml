@@ -1,5 +1,5 @@
 # The source has lost rows that the view had seen.
-# proves: Y-12
+# proves: Y-13
 steps:
   - sql: |
       CREATE TABLE raw (
@@ -20,4 +20,4 @@ steps:
         arrayMap(n -> toString(n), range(number % 3)) FROM numbers(100, 100);
       ALTER TABLE raw DELETE WHERE id % 2 = 0;
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: ["has lost rows"], untouched: true}
+  - expect: {status: Blocked, error: ["stored values would change"]}

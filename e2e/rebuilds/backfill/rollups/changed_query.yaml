@@ -28,7 +28,7 @@ steps:
         SELECT toDate(at) AS day, site, count() AS views, sum(bytes) AS traffic FROM raw GROUP BY day, site;
       INSERT INTO raw SELECT * FROM page_views WHERE id BETWEEN 1103 AND 1103;
       OPTIMIZE TABLE raw;
-  - rebuild: {candidate: target__pub_new, backfill: {}, maxChunkRows: 300, accept: [ChangedColumns], cutover: Manual}
+  - rebuild: {candidate: target__pub_new, backfill: {}, maxChunkRows: 300, accept: [ChangedColumns, RecomputedValues], cutover: Manual}
   - expect:
       status: CaughtUp
       meanwhile:

@@ -1,5 +1,4 @@
-# The rollup has no total that would show a loss. Only its replicated source, which has had a lightweight DELETE, can tell that
-# rows are gone.
+# The rollup has no total that would show a loss, but its values do. Its replicated source has had a lightweight DELETE.
 # proves: Y-13
 steps:
   - sql: |
@@ -24,11 +23,11 @@ steps:
       of: SELECT count(), min(bytes) FROM raw
       equal: SELECT 100, 100
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: [LostHistory]}
+  - expect: {status: Blocked, error: [RecomputedValues]}
   - rows:
       of: SELECT user, sumMap(bytes_by_path), avgMerge(mean_bytes), argMinMerge(entry_path) FROM target GROUP BY user
       equal: SELECT * FROM history
-  - change: {accept: [LostHistory]}
+  - change: {accept: [RecomputedValues]}
   - expect: {status: Succeeded}
   - rows:
       of: SELECT user, sumMap(bytes_by_path), avgMerge(mean_bytes), argMinMerge(entry_path) FROM target GROUP BY user

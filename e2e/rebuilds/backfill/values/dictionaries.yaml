@@ -1,5 +1,6 @@
 # One view reads a dictionary itself, one through the ALIAS columns of its source, and a default of the table reads it too.
-# proves: Y-12
+# The younger view adds to the stored keys, and no log shows what a dictionary gave, so the table does not count as new.
+# proves: Y-12, Y-13
 grants: [--backfill]
 steps:
   - sql: |
@@ -15,8 +16,5 @@ steps:
   - rebuild: {candidate: target__pub_new, backfill: {}}
   - expect:
       status: Blocked
-      untouched: true
-      error:
-        - "direct: the table has rows whose values may change, because a JOIN, a subquery or a dictionary"
-        - "aliased: the table has rows whose values may change, because a JOIN, a subquery or a dictionary"
-        - to the default of listed
+      error: ["would change (100 keys)", add RecomputedValues]
+      warnings: ["a JOIN, a subquery or a dictionary", to the default of listed]

@@ -10,5 +10,5 @@ steps:
       INSERT INTO raw VALUES (1, '/basket');
       OPTIMIZE TABLE raw FINAL;
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: ["decides the value of page", "add RecomputedValues"], untouched: true}
+  - expect: {status: Blocked, error: ["would change (1 key)", "add RecomputedValues"]}
   - rows: {of: SELECT page FROM target FINAL, equal: SELECT '/welcome'}

@@ -12,9 +12,9 @@ steps:
       INSERT INTO raw SELECT number, number % 2 FROM numbers(1000);
       ALTER TABLE prices UPDATE price = 5 WHERE item = 1 SETTINGS mutations_sync = 1;
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: ["a JOIN", "add RecomputedValues"], untouched: true}
+  - expect: {status: Blocked, error: ["would change (500 keys)", "add RecomputedValues"]}
   - change: {accept: [LostHistory]}
-  - expect: {status: Blocked, error: ["add RecomputedValues"], untouched: true}
+  - expect: {status: Blocked, error: ["add RecomputedValues"]}
   - rows: {of: SELECT sum(revenue) FROM target, equal: SELECT 10000}
   - change: {accept: [RecomputedValues]}
   - expect: {status: Succeeded}

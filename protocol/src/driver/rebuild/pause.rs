@@ -189,7 +189,7 @@ impl<P: RebuildPorts> Switch<'_, '_, P> {
         let Some(contents) = comparer.in_the_pause(run, &survey.method, copy, &copiers).await? else {
             return Ok(false);
         };
-        copy.history.compare(run, &survey.method, &copiers, &mut copy.pace).await?;
+        copy.history.compare(run, survey, &copiers, &mut copy.pace).await?;
         for ((group, copier), contents) in run.record.groups.iter_mut().zip(&copiers).zip(contents) {
             // Every replica must show the candidate that its owner has compared.
             let owner = copiers.iter().find(|it| it.pair().group().new == group.tables.new).unwrap_or(copier);

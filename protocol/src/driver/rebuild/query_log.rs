@@ -13,7 +13,6 @@ use crate::record::rebuild::{Group, Origin, Rebuild};
 use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
-use crate::types::identity::ServerUuid;
 use futures_util::FutureExt;
 use futures_util::future::join;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A writer counts for this long after its last insert.
 const WRITER_SECONDS: u64 = 3_600;
 /// A row can reach the log a little after the time that it has.
-const OVERLAP_SECONDS: u64 = 5;
+pub(super) const OVERLAP_SECONDS: u64 = 5;
 /// A read that fails is tried with a quarter of the time, down to this.
 const SPAN_SECONDS_MIN: u64 = 60;
 const WRITERS_MAX: usize = 4_000;
@@ -40,8 +39,6 @@ pub(super) struct SurveyedLogs {
     is_off: bool,
     until_seconds: u64,
     writers: Vec<(Writer, Seen)>,
-    /// When the target of a backfill was created on each server.
-    pub(super) created_seconds: BTreeMap<ServerUuid, u64>,
 }
 
 impl SurveyedLogs {

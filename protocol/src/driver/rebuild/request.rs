@@ -4,6 +4,7 @@ use super::stop::waits;
 use crate::admission::preflight::rights::DatabaseScope;
 use crate::rebuild::candidate::redesign::Redesign;
 use crate::rebuild::method::Terms;
+use crate::rebuild::method::history::Difference;
 use crate::record::Owner;
 use crate::record::rebuild::Flow;
 use crate::sql::parse::TableName;
@@ -64,7 +65,16 @@ impl Request {
 
     /// Whether a backfill must compare the target with the candidate before it replaces any row.
     pub(super) fn guards_history(&self) -> bool {
-        self.flow.origin.replaces_the_targets_rows() && !self.accepted.contains(&Risk::LostHistory)
+        self.flow.origin.replaces_the_targets_rows() && !Difference::refused(&self.accepted).is_empty()
+    }
+
+    /// Whether the new table may have other rows or values than the old one.
+    pub(super) fn changes_rows(&self) -> bool {
+        let risks = [Risk::Deduplication, Risk::LostHistory, Risk::RepeatedRows];
+        self.flow.origin.replaces_the_targets_rows()
+            || self.filter.is_some()
+            || !self.expressions.is_empty()
+            || risks.iter().any(|risk| self.accepted.contains(risk))
     }
 
     /// Whether the last rows may be copied without a scan of their keys (Y-11).

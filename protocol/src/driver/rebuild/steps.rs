@@ -176,7 +176,7 @@ impl Steps {
             return Err(Stop::Later(0, None));
         }
         let begun_ms = run.now_ms();
-        self.copy.history.compare(run, &survey.method, &copiers, &mut self.copy.pace).await?;
+        self.copy.history.compare(run, survey, &copiers, &mut self.copy.pace).await?;
         let round_ms = round_ms + run.now_ms() - begun_ms;
         Ok(Rehearsal { drain_ms, round_ms, scan_ms: self.copy.scanner.skippable_ms, ..Rehearsal::default() })
     }

@@ -45,6 +45,8 @@ pub struct Feed {
     /// The time zones of the `rebuildUser` and of the clients that insert into the source. The view must give the same result in all of
     /// them.
     pub(crate) zones: BTreeSet<String>,
+    /// No other table, no clock and no order of inserts decides a value that the target has stored.
+    pub(crate) is_repeatable: bool,
 }
 
 /// What merges do to the rows of a view's source table.

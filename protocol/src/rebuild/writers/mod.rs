@@ -205,23 +205,6 @@ impl<'a> Inflow<'a> {
         Some(Rule::Y9.blocks(ErrorCode::DependentsPresent, message))
     }
 
-    /// Gives an error if a client inserts into a backfill's target without passing a view. The backfill cannot recompute those rows,
-    /// and the comparison of totals misses their loss if it adds more than they had (Y-13).
-    pub(crate) fn past_the_views(&self, writers: &[Writer]) -> Option<Finding> {
-        let (user, TableName { database, table }) = writers.iter().find_map(|Writer { query, .. }| {
-            let into = self.inlets.entered_by(query)?;
-            let reached = self.inlets.reached_from(into, |it| it != into && self.is(it, "MaterializedView"));
-            (!query.user.is_empty() && reached.iter().any(|it| self.inlets.is_end(it)))
-                .then_some((&query.user, into))
-        })?;
-        let message = format!(
-            "backfill: {user} has inserted into {database}.{table} directly, and no view gives those rows"
-        );
-        Some(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::LostHistory).remedied(
-            "To keep them, list their partitions in spec.backfill.keepPartitions. To drop them, add LostHistory to spec.accept.",
-        ))
-    }
-
     pub(crate) fn has_buffer(&self) -> bool {
         self.tables.iter().any(|it| it.engine.is_buffer())
     }

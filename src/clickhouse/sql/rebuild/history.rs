@@ -1,4 +1,4 @@
-//! Builds the SQL that finds the partitions in which a backfill would lose history (Y-13).
+//! Builds the SQL that compares a rollup with what its views give, key by key (Y-13).
 
 use super::blocks::{LAST_BLOCK, bounds, end_of_partition, partitions};
 use super::expiry::has_expired;
@@ -12,7 +12,7 @@ use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::chunks::chunk::{Across, Ranges};
 use publication_protocol::rebuild::comparison::division::Keys;
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::method::history::{History, Loss, Total};
+use publication_protocol::rebuild::method::history::{Difference, History, Measure};
 use std::ops::Range;
 
 /// A row that expires this soon may be gone from one of the tables.
@@ -20,8 +20,8 @@ const EXPIRY_MARGIN_SECONDS: u64 = 3_600;
 /// A source row that expires this soon may have outlived other rows of its key. A TTL on a Date moves once a day.
 const EXPIRING_SECONDS: u64 = 86_400;
 
-/// Gives each partition with the index of its loss in `Loss::ALL`.
-pub(in crate::clickhouse) fn lost(
+/// Gives each partition with the index of a difference in `Difference::ALL`, and the number of its keys that have it.
+pub(in crate::clickhouse) fn differing_keys(
     method: &Method,
     history: &History,
     ranges: &Ranges,
@@ -45,21 +45,27 @@ pub(in crate::clickhouse) fn lost(
         "SELECT tuple({}) AS __our_key, 'old' AS __our_side, CAST(max(_partition_id), 'String') AS __our_from, min({LAST_BLOCK} < {end}) AS __our_is_settled{} \
          FROM {} WHERE _partition_id NOT IN ({}) AND NOT {} AND {in_the_partitions} AND {} GROUP BY __our_key",
         key.old,
-        totals(history, |it| &it.value.old),
+        measures(history, |measure| &measure.value.old),
         tables.old,
         literals(history.kept.iter().map(String::as_str).chain([""])),
-        has_expired(&history.expiry, now_seconds + EXPIRY_MARGIN_SECONDS),
+        has_expired(&history.old_expiry, now_seconds + EXPIRY_MARGIN_SECONDS),
         rows.has_key(&key.old, &key.old),
     );
-    let other = |side: &str, own_key: &str, totals: String, from: String| {
+    let other = |side: &str, own_key: &str, measures: String, from: String| {
         format!(
-            "SELECT tuple({own_key}) AS __our_key, '{side}' AS __our_side, '' AS __our_from, 1 AS __our_is_settled{totals} FROM {from} AND {} GROUP BY __our_key",
+            "SELECT tuple({own_key}) AS __our_key, '{side}' AS __our_side, '' AS __our_from, 1 AS __our_is_settled{measures} FROM {from} AND {} GROUP BY __our_key",
             rows.has_key(own_key, &key.old)
         )
     };
-    let new = other("new", &key.new, totals(history, |it| &it.value.new), format!("{} WHERE 1", tables.new));
+    let unexpired = format!(
+        "{} WHERE NOT {}",
+        tables.new,
+        has_expired(&history.new_expiry, now_seconds + EXPIRY_MARGIN_SECONDS)
+    );
+    let new = other("new", &key.new, measures(history, |measure| &measure.value.new), unexpired);
     let mut sides = vec![old, new];
-    for (view, feed) in method.feeds().filter(|(_, it)| keys.is_share() && !it.expiry.is_empty()) {
+    let finds_expiring = keys.is_share() && history.refused.contains(&Difference::Expiring);
+    for (view, feed) in method.feeds().filter(|(_, feed)| finds_expiring && !feed.expiry.is_empty()) {
         let own_key = Vec::from_iter(history.key.iter().map(|it| view.mapping.on_old(&it.new)));
         let expiring = format!(
             "{}{} WHERE {}",
@@ -70,39 +76,76 @@ pub(in crate::clickhouse) fn lost(
         sides.push(other(
             "expiring",
             &list(own_key.iter()),
-            totals(history, |_| "0"),
+            measures(history, |_| "0"),
             through(feed, &expiring),
         ));
     }
+    let index = |difference: Difference| {
+        Difference::ALL.iter().position(|other| *other == difference).unwrap_or_default()
+    };
+    let found = history
+        .refused
+        .iter()
+        .map(|difference| format!("if({}, {}, -1)", differs(history, *difference), index(*difference)));
     Sql(format!(
-        "SELECT __our_partition, toUInt64(__our_loss - 1) AS __our_cause FROM (SELECT max(__our_from) AS __our_partition, indexOf([{}], 1) AS __our_loss \
-         FROM ({}) GROUP BY __our_key HAVING __our_partition != '' AND __our_loss > 0) GROUP BY __our_partition, __our_loss LIMIT 9000",
-        Loss::ALL.map(|loss| has_lost(history, loss)).join(", "),
+        "SELECT __our_partition, toUInt64(__our_index) AS __our_difference, count() FROM (SELECT max(__our_from) AS __our_partition, [{}] AS __our_found \
+         FROM ({}) GROUP BY __our_key HAVING __our_partition != '') ARRAY JOIN __our_found AS __our_index WHERE __our_index >= 0 \
+         GROUP BY __our_partition, __our_difference LIMIT 9000",
+        Vec::from_iter(found).join(", "),
         sides.join(" UNION ALL "),
     ))
 }
 
-fn totals(history: &History, value: fn(&Total) -> &str) -> String {
-    let each = history.totals.iter().enumerate();
-    Vec::from_iter(each.map(|(at, it)| format!(", toFloat64(ifNull({}, 0)) AS __our_total{at}", value(it))))
-        .concat()
+/// A value is compared by its text, because the two tables may give it different types.
+fn measures(history: &History, sql: fn(&Measure) -> &str) -> String {
+    let totals = history.totals.iter().map(sql).enumerate();
+    let values = history.values.iter().map(sql).enumerate();
+    let totals = totals.map(|(at, total)| format!(", toFloat64(ifNull({total}, 0)) AS __our_total{at}"));
+    totals.chain(values.map(|(at, value)| format!(", toString(tuple({value})) AS __our_value{at}"))).collect()
 }
 
 /// Over the sides of one key.
-fn has_lost(history: &History, loss: Loss) -> String {
+fn differs(history: &History, difference: Difference) -> String {
+    let of_sides = |column: String| {
+        Both { old: "old", new: "new" }.map(|side| format!("anyIf({column}, __our_side = '{side}')"))
+    };
     let mut has_values = vec![(!history.drops_zeros).to_string()];
-    let mut shrunk = vec!["0".to_owned()];
-    for (at, Total { error, .. }) in history.totals.iter().enumerate() {
-        let Both { old, new } = Both { old: "old", new: "new" }
-            .map(|side| format!("sumIf(__our_total{at}, __our_side = '{side}')"));
+    let [mut shrunk, mut grown, mut unequal] = [(); 3].map(|()| vec!["0".to_owned()]);
+    for (at, Measure { error, .. }) in history.totals.iter().enumerate() {
+        let Both { old, new } = of_sides(format!("__our_total{at}"));
         has_values.push(format!("{old} != 0"));
         shrunk.push(format!("{new} < {old} - abs({old}) * {error} / 1e6"));
+        grown.push(format!("{new} > {old} + abs({old}) * {error} / 1e6"));
     }
-    match loss {
-        Loss::Expiring => "max(__our_side = 'expiring')".to_owned(),
-        Loss::Missing => {
-            format!("min(__our_is_settled) AND NOT max(__our_side = 'new') AND ({})", has_values.join(" OR "))
+    for (at, Measure { error, .. }) in history.values.iter().enumerate() {
+        unequal.push(are_unequal(&of_sides(format!("__our_value{at}")), *error));
+    }
+    let [has_values, shrunk, grown, unequal] =
+        [has_values, shrunk, grown, unequal].map(|any| any.join(" OR "));
+    let (is_settled, is_computed) = ("min(__our_is_settled)", "max(__our_side = 'new')");
+    match difference {
+        Difference::Expiring => "max(__our_side = 'expiring')".to_owned(),
+        Difference::Missing => format!("{is_settled} AND NOT {is_computed} AND ({has_values})"),
+        Difference::Shrunk => format!("{is_settled} AND {is_computed} AND ({shrunk})"),
+        Difference::Changed => {
+            format!("{is_settled} AND {is_computed} AND (({grown}) OR (NOT ({shrunk}) AND ({unequal})))")
         }
-        Loss::Shrunk => format!("min(__our_is_settled) AND ({})", shrunk.join(" OR ")),
     }
+}
+
+/// Compares two texts. Each of their numbers may differ by `error` parts per million, also inside an array, a tuple or a map.
+fn are_unequal(Both { old, new }: &Both<String>, error: u32) -> String {
+    const NUMBER: &str = "'(-?[0-9][0-9.]*(?:e-?[0-9]+)?)'";
+    if error == 0 {
+        return format!("{old} != {new}");
+    }
+    let numbers = |text: &str| {
+        format!("arrayMap(__our_text -> toFloat64OrZero(__our_text), extractAll({text}, {NUMBER}))")
+    };
+    format!(
+        "({old} != {new} AND (replaceRegexpAll({old}, {NUMBER}, '0') != replaceRegexpAll({new}, {NUMBER}, '0') \
+         OR arrayExists((__our_old, __our_new) -> abs(__our_new - __our_old) > abs(__our_old) * {error} / 1e6, {0}, arrayResize({1}, length({0})))))",
+        numbers(old),
+        numbers(new),
+    )
 }

@@ -115,7 +115,7 @@ pub(in crate::clickhouse) fn flush_all_logs() -> Sql {
 }
 
 /// Whether a logged query may name this table. A name with a quote is escaped in the text.
-fn mentions(table: &str) -> String {
+pub(super) fn mentions(table: &str) -> String {
     format!("position(query, {}) > 0", literal(table.split(['`', '"', '\\']).next().unwrap_or_default()))
 }
 
@@ -128,7 +128,7 @@ fn off(setting: &str) -> String {
 }
 
 /// The rows of a log from this time on. Its primary key lets the server skip the others.
-fn since(ms: u64) -> String {
+pub(super) fn since(ms: u64) -> String {
     let time = format!("toDateTime({})", ms / 1_000);
     format!(
         "event_date >= toDate({time}) - 1 AND event_time >= {time} AND toUnixTimestamp64Milli(event_time_microseconds) >= {ms}"

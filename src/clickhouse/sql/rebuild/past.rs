@@ -1,52 +1,64 @@
-//! Y-13: the reads that show whether the source of a view has lost rows, and whether the target existed by then.
+//! Y-13: the reads of the query log that show whether a rollup is new, and has only what its views gave it.
 
+use super::logged::{mentions, since};
+use crate::clickhouse::sql::activity::HEAD;
 use crate::clickhouse::sql::{Inner, literal};
-use publication_protocol::observation::rebuild::Table;
 use publication_protocol::sql::parse::TableName;
 
-/// The times of the view's and the source's definitions, and the source's mutations. For replicated tables, also the creation of their
-/// nodes in Keeper, and the source's partitions there. A partition with an uncommitted block is left out, because its first part may be missing.
-pub(in crate::clickhouse) fn reads(view: &TableName, source: &Table, target: &Table) -> [Inner; 6] {
-    let is = |column: &str, name: &TableName| {
-        format!("database = {} AND {column} = {}", literal(&name.database), literal(&name.table))
-    };
-    let nodes = |table: &Table, below: &str, columns: &str, condition: &str| match &table.keeper_path {
-        Some(path) => {
-            let path = literal(&format!("{}{below}", path.trim_end_matches('/')));
-            format!("SELECT {columns} FROM system.zookeeper WHERE path = {path} AND {condition}")
-        }
-        None => "SELECT dummy FROM system.one WHERE 0".to_owned(),
-    };
-    let defined = |name| {
-        format!("SELECT toUInt64(metadata_modification_time) FROM system.tables WHERE {}", is("name", name))
-    };
-    [
-        defined(view),
-        defined(&source.name),
-        nodes(source, "", "toUInt64(ctime)", "name = 'replicas'"),
-        format!(
-            "SELECT toUInt64(create_time), toBool(match(command, {})), block_numbers.number FROM system.mutations WHERE {}",
-            literal(r"(^|[ (])(DELETE (WHERE|IN) |UPDATE _row_exists |MATERIALIZE TTL)"),
-            is("table", &source.name)
-        ),
-        nodes(target, "", "toUInt64(ctime), czxid", "name = 'replicas'"),
-        nodes(source, "/block_numbers", "name, pzxid", "numChildren = 0 AND NOT startsWith(name, 'patch-')"),
-    ]
-    .map(Inner)
+/// When a table was created without rows, in milliseconds, if that was in the last week. A statement with IF NOT EXISTS may have
+/// found the table, so it counts only if it has synced a file to disk.
+pub(in crate::clickhouse) fn creation(table: &TableName) -> Inner {
+    Inner(format!(
+        "SELECT toUInt64(toUnixTimestamp64Milli(query_start_time_microseconds)) FROM system.query_log \
+         WHERE event_date >= today() - 7 AND query_kind = 'Create' AND type = 'QueryFinish' AND {} AND {} AND NOT match({HEAD}, {}) \
+         AND (ProfileEvents['FileSync'] > 0 OR NOT match(query, '(?i)NOT[[:space:]]+EXISTS')) \
+         ORDER BY query_start_time_microseconds DESC LIMIT 1",
+        mentions(&table.table),
+        stands_after(r"^\s*CREATE\s+TABLE(?:\s+IF\s+NOT\s+EXISTS)?", table),
+        literal(r"(?i)\b(SELECT|CLONE)\b"),
+    ))
 }
 
-/// When a table was created, if that was in the last week. Only the log shows this of a table that is not replicated.
-/// A statement with IF NOT EXISTS may have found the table, so it counts only if it has synced a file to disk.
-pub(in crate::clickhouse) fn logged_creation(TableName { database, table }: &TableName) -> Inner {
-    let created = format!(
-        "replaceRegexpAll(extract(query, {}), '[`\"]', '')",
-        literal(r"(?i)^(?:\s|/\*[^*]*\*/|--[^\n]*\n)*CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?([^\s(]+)")
-    );
+/// A statement that may have changed the target, a source or a view, or that has created another view into the target. One that has
+/// failed counts too, because it may only have timed out.
+pub(in crate::clickhouse) fn alterations(
+    target: &TableName,
+    sources: &[TableName],
+    views: &[TableName],
+    since_ms: u64,
+) -> Inner {
+    const CHANGES: &str = r"(?i)\b(DELETE|UPDATE|DROP|DETACH|ATTACH|REPLACE|MOVE|TRUNCATE|EXCHANGE|RENAME|RESTORE|DEDUPLICATE|CLEANUP|CLEAR|MATERIALIZE\s+(COLUMN|TTL)|MODIFY\s+(QUERY|COLUMN|TTL))\b";
+    const REPLACES: &str = r"(?i)^\s*(ATTACH|REPLACE|CREATE\s+OR\s+REPLACE)\b";
+    let any = |tables: &[TableName]| Vec::from_iter(tables.iter().map(names)).join(" OR ");
     Inner(format!(
-        "SELECT toUInt64(max(query_start_time)) FROM system.query_log \
-         WHERE event_date >= today() - 7 AND query_kind = 'Create' AND type = 'QueryFinish' \
-         AND (ProfileEvents['FileSync'] > 0 OR NOT match(query, '(?i)NOT[[:space:]]+EXISTS')) \
-         AND has([{created}, concat(current_database, '.', {created})], {})",
-        literal(&format!("{database}.{table}"))
+        "SELECT query_kind FROM system.query_log WHERE {} \
+         AND query_kind IN ('Alter', 'Delete', 'Update', 'Drop', 'Rename', 'Restore', 'Optimize', 'Create') AND ({}) \
+         AND if(query_kind = 'Create', match({HEAD}, {}) OR ({} AND NOT ({})), match({HEAD}, {})) LIMIT 1",
+        since(since_ms),
+        any(&[std::slice::from_ref(target), sources, views].concat()),
+        literal(REPLACES),
+        stands_after(r"(?s)^\s*CREATE\s+MATERIALIZED\s+VIEW\s.*?\bTO", target),
+        any(views),
+        literal(CHANGES),
     ))
+}
+
+/// Whether the statement has the words of this name outside of its literals.
+fn names(TableName { database, table }: &TableName) -> String {
+    let words = |text: &str| format!("extractAll({text}, '[0-9A-Za-z_]+')");
+    let has =
+        |name: &str| format!("{} AND hasAll({}, {})", mentions(name), words(HEAD), words(&literal(name)));
+    format!("({} AND (current_database = {} OR {}))", has(table), literal(database), has(database))
+}
+
+/// Whether this table's name follows the pattern in the statement.
+fn stands_after(pattern: &str, TableName { database, table }: &TableName) -> String {
+    let name = format!(
+        "replaceRegexpAll(extract({HEAD}, {}), '[`\"]', '')",
+        literal(&format!(r"(?i){pattern}\s+([^\s(]+)"))
+    );
+    format!(
+        "has([{name}, concat(current_database, '.', {name})], {})",
+        literal(&format!("{database}.{table}"))
+    )
 }

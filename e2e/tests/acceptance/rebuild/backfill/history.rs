@@ -2,7 +2,7 @@
 
 use crate::rebuild::bed::LONG;
 use crate::rebuild::trial::{Table, Trial, has_outcome, same_rows, stops_with};
-use crate::stage::{Stage, expect};
+use crate::stage::Stage;
 use publication_e2e::Result;
 use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use serde_json::json;
@@ -51,10 +51,10 @@ pub async fn late_correction(s: &mut Stage) -> Result<()> {
     let status = trial.outcome().await?;
     stops_with(&status, "Blocked", "LostHistory")?;
     stops_with(&status, "Blocked", "shrink")?;
-    let listed = status["error"]["message"].as_str().and_then(|it| it.rsplit(' ').next());
-    expect("the partitions", &listed, &Some("202601"))?;
+    stops_with(&status, "Blocked", "of the target: 202601")?;
 
-    trial.change(json!({"backfill": {"keepPartitions": ["202601"]}})).await?;
+    // After that write, the table no longer counts as new.
+    trial.change(json!({"backfill": {"keepPartitions": ["202601"]}, "accept": ["RecomputedValues"]})).await?;
     has_outcome(&trial.ending().await?, &["Succeeded"])?;
     trial.has_rows(READ, "SELECT * FROM {table}_wanted FINAL").await
 }

@@ -89,7 +89,7 @@ pub async fn killed(s: &mut Stage, victim: Victim, steps: &[Step]) -> Result<()>
         if victim != Victim::Operator {
             writers.expected_errors = SERVER_DOWN;
             // A killed server can store an insert in the view's table and not in its source, or the other way round.
-            spec["accept"] = json!(["LostHistory"]);
+            spec["accept"] = json!(["LostHistory", "RecomputedValues"]);
         }
         kill_at(s, statement, victim, spec).await?;
         judge(s, writers).await

@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-const RISKS: [&str; 4] = ["LostHistory", "OtherBatches", "Deduplication", "RecomputedValues"];
+/// These are asked for before the copy. Only the comparison after it asks for `RecomputedValues`.
+const RISKS: [&str; 3] = ["LostHistory", "OtherBatches", "Deduplication"];
 
 // proves: Y-12, Y-13
 pub async fn local(s: &mut Stage) -> Result<()> {
@@ -59,7 +60,8 @@ async fn play(trial: &Trial<'_>, schema: &Schema, broker: Option<&str>) -> Resul
     if !schema.risks.is_empty() {
         let status = trial.outcome().await?;
         let named = Vec::from_iter(RISKS.into_iter().filter(|risk| error_names(&status, risk)));
-        expect(&format!("the risks in {status}"), &named.as_slice(), &schema.risks)?;
+        let wanted = Vec::from_iter(RISKS.into_iter().filter(|risk| schema.risks.contains(risk)));
+        expect(&format!("the risks in {status}"), &named, &wanted)?;
         trial.change(json!({"accept": schema.risks})).await?;
     }
     let status = client.inserts_until_an_outcome().await?;

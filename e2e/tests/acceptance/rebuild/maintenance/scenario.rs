@@ -93,8 +93,7 @@ impl Scenario {
             Variant::Backfill => {
                 spec["backfill"] = json!({});
                 // The target keeps what its source loses. Without this, the check of history would also find a sabotage.
-                accept.push("LostHistory");
-                accept.extend(new.engine.sums().then_some("RecomputedValues"));
+                accept.extend(["LostHistory", "RecomputedValues"]);
             }
             Variant::Rebalance => {
                 spec["rebalance"] = json!({"distributed": format!("{target}_all")});

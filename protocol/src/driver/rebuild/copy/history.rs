@@ -1,30 +1,33 @@
-//! Checks that a backfill loses no history: data that the target has, but that its views can no longer compute from their
-//! sources (Y-13).
+//! Checks that a backfill neither loses nor changes what the target has stored, unless the user has accepted that (Y-13).
 //!
 //! The target keeps getting rows that the candidate does not have yet. So a key is checked only once all parts that contain it
 //! are older than the copy. While inserts are paused, only the keys of the newest parts are left to check.
 
+use super::new_rollup::NewRollup;
 use super::pace::{Pace, Work};
 use super::search::{new_keys, rows_max};
 use crate::driver::rebuild::copier::{Copier, replicas};
+use crate::driver::rebuild::drain::send_queued_inserts;
 use crate::driver::rebuild::pair::{Pair, sync_all};
-use crate::driver::rebuild::port::{LostHistory, Queries, Rows, Statements};
+use crate::driver::rebuild::port::{DifferingKeys, Queries, QueryLog, Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
+use crate::driver::rebuild::rehearsal::time_the_drain;
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::Step;
+use crate::driver::rebuild::survey::Survey;
 use crate::observation::parts::Ends;
-use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunks::chunk::{Across, Ranges, Size, uncopied};
 use crate::rebuild::chunks::unit::Unit;
 use crate::rebuild::comparison::division::{Grouping, common_elements};
 use crate::rebuild::method::Method;
-use crate::rebuild::method::history::Loss;
+use crate::rebuild::method::history::Difference;
 use crate::record::rebuild::Stage;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::server_error::{ACCESS_DENIED, AUTHENTICATION_FAILED};
+use crate::types::text::amount;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Clone, Default)]
@@ -32,10 +35,12 @@ pub(in crate::driver::rebuild) struct Comparison {
     /// The value of `record.corrections` when this check began. If that has grown, rows were copied again, and the other fields
     /// are stale.
     corrections: u64,
+    /// The differences that this check has looked for. If the spec accepts other risks now, the other fields are stale too.
+    refused: BTreeSet<Difference>,
     /// For each replica group and partition of the target, the block number below which the parts have been checked.
     judged: Vec<Ends>,
-    lost: Partitions,
-    causes: BTreeSet<String>,
+    found: Vec<DifferingKeys>,
+    new_rollup: NewRollup,
     reach: Reach,
 }
 
@@ -52,39 +57,69 @@ enum Reach {
 }
 
 impl Comparison {
-    /// Returns true if the check has found no lost history, and false if it has yet to run on the current copy. Fails if it found
-    /// a loss.
+    /// Returns true if the check has found no difference, and false if it has yet to run on the current copy. Fails if it found one.
     pub(in crate::driver::rebuild) fn verdict<P>(&self, run: &Run<'_, P>) -> Result<bool, Finding> {
-        let is_current = self.corrections == run.record.corrections && !self.judged.is_empty();
-        if !is_current || self.lost.is_empty() {
+        let is_current = self.corrections == run.record.corrections
+            && self.refused == Difference::refused(&run.request.accepted)
+            && !self.judged.is_empty();
+        if !is_current || self.found.is_empty() {
             return Ok(is_current);
         }
-        let message = format!(
-            "backfill: {} in these partitions of the target: {}",
-            Vec::from_iter(self.causes.iter().map(String::as_str)).join(" and "),
-            Vec::from_iter(self.lost.iter().map(String::as_str)).join(",")
-        );
-        Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::LostHistory).remedied(if self.reach == Reach::Denied {
-            "If the source was rebalanced, run what `grants --rebalance` prints and start again, so that moved keys are found. Otherwise list these partitions in spec.backfill.keepPartitions, or add LostHistory to spec.accept."
-        } else {
-            "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add LostHistory to spec.accept."
-        }))
+        Err(self.refusal())
     }
 
-    /// Discards a result that found losses, so that the check runs again. The user may have corrected the tables meanwhile.
-    pub(super) fn forget_losses(&mut self) {
-        if !self.lost.is_empty() {
+    fn refusal(&self) -> Finding {
+        let risks = BTreeSet::from_iter(self.found.iter().map(|keys| keys.difference.risk()));
+        let clause = |risk: &Risk| {
+            let (mut counts, mut partitions) = (BTreeMap::<Difference, u64>::new(), BTreeSet::new());
+            for keys in self.found.iter().filter(|keys| keys.difference.risk() == *risk) {
+                *counts.entry(keys.difference).or_default() += keys.count;
+                partitions.insert(keys.partition.as_str());
+            }
+            let each =
+                counts.iter().map(|(difference, count)| format!("{difference} ({})", amount(*count, "key")));
+            format!(
+                "{} in these partitions of the target: {}",
+                Vec::from_iter(each).join(" and "),
+                Vec::from_iter(partitions).join(",")
+            )
+        };
+        let message = format!("backfill: {}", Vec::from_iter(risks.iter().map(clause)).join("; "));
+        let remedy = match (risks.contains(&Risk::LostHistory), risks.contains(&Risk::RecomputedValues)) {
+            (true, false) if self.reach == Reach::Denied => {
+                "If the source was rebalanced, run what `grants --rebalance` prints and start again, so that moved keys are found. Otherwise list these partitions in spec.backfill.keepPartitions, or add LostHistory to spec.accept."
+            }
+            (true, true) if self.reach == Reach::Denied => {
+                "If the source was rebalanced, run what `grants --rebalance` prints and start again. Otherwise list these partitions in spec.backfill.keepPartitions, or add LostHistory and RecomputedValues to spec.accept."
+            }
+            (true, false) => {
+                "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add LostHistory to spec.accept."
+            }
+            (true, true) => {
+                "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add LostHistory and RecomputedValues to spec.accept."
+            }
+            (false, _) => {
+                "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add RecomputedValues to spec.accept. That also undoes corrections that were made by hand."
+            }
+        };
+        let refusal = Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(remedy);
+        risks.into_iter().fold(refusal, Finding::unless_accepted)
+    }
+
+    /// Discards a result that found differences, so that the check runs again. The user may have corrected the tables meanwhile.
+    pub(super) fn forget_differences(&mut self) {
+        if !self.found.is_empty() {
             *self = Self::default();
         }
     }
 
-    /// Compares the target with the candidate, and fails if history would be lost, unless the user has accepted `LostHistory`.
-    /// The caller must first copy every source row from which the target's parts in `copiers` were computed, except the newest
-    /// parts that are left for the pause.
+    /// Compares the target with the candidate, and fails on a difference whose risk the user has not accepted. The caller must first
+    /// copy every source row from which the target's parts in `copiers` were computed, except the newest parts that are left for
+    /// the pause.
     pub(in crate::driver::rebuild) async fn compare(
         &mut self,
-        run: &Run<'_, impl Statements + Rows>,
-        method: &Method,
+        run: &mut Run<'_, impl Statements + Rows + QueryLog>,
+        survey: &Survey,
         copiers: &[Copier<'_>],
         pace: &mut Pace,
     ) -> Step<()> {
@@ -92,39 +127,62 @@ impl Comparison {
             return Ok(());
         }
         if !self.verdict(run)? {
-            *self = Self { corrections: run.record.corrections, ..Self::default() };
+            let refused = Difference::refused(&run.request.accepted);
+            *self = Self { corrections: run.record.corrections, refused, ..Self::default() };
         }
         if run.record.flow.links_groups() {
             self.reach = Reach::AllShards;
         }
-        let mut found = self.search(run, method, copiers, pace).await?;
+        let mut found = self.unexplained(run, survey, copiers, pace).await?;
+        if run.record.stage != Stage::Paused && found.iter().any(is_changed) {
+            // The copy may have the rows of an insert whose results have yet to reach the target. Once they have, their keys are in
+            // later parts.
+            time_the_drain(run, &survey.background(|_| true)).await?;
+            send_queued_inserts(run, survey).await?;
+            sync_all(run.port, &run.record, &Pair::all(&run.record.names, &survey.snapshot)?).await?;
+            found = self.unexplained(run, survey, copiers, pace).await?;
+        }
         if !found.is_empty() && self.reach == Reach::OwnShard && copiers.len() > 1 {
             self.reach = Reach::AllShards;
-            found = self.search(run, method, copiers, pace).await?;
+            found = self.unexplained(run, survey, copiers, pace).await?;
         }
-        let is_final = found.is_empty() || !lacks_tails(run, method).await?;
+        let is_final = found.is_empty() || !lacks_tails(run, &survey.method).await?;
         self.judged = copiers.iter().map(|it| it.tables.old.parts.ends.clone()).collect();
-        for LostHistory { partition, cause } in found {
-            if is_final || cause == Loss::Expiring {
-                self.causes.insert(cause.to_string());
-                self.lost.insert(partition);
+        for keys in found {
+            if is_final || keys.difference == Difference::Expiring {
+                self.found.push(keys);
             } else {
                 // The missing rows may come from source parts that are not copied yet,
                 // so check this partition again in the pause.
-                self.judged.iter_mut().for_each(|ends| _ = ends.remove(&partition));
+                self.judged.iter_mut().for_each(|ends| _ = ends.remove(&keys.partition));
             }
         }
         Ok(self.verdict(run).map(drop)?)
     }
 
-    /// Searches the target's parts that are not checked yet for keys whose data the candidate lacks.
+    /// Searches for differences, and leaves out the values that change only because a new rollup gets its history.
+    async fn unexplained(
+        &mut self,
+        run: &Run<'_, impl Statements + Rows + QueryLog>,
+        survey: &Survey,
+        copiers: &[Copier<'_>],
+        pace: &mut Pace,
+    ) -> Step<Vec<DifferingKeys>> {
+        let mut found = self.search(run, &survey.method, copiers, pace).await?;
+        if found.iter().any(is_changed) && self.new_rollup.holds(run.port, survey).await? {
+            found.retain(|keys| !is_changed(keys));
+        }
+        Ok(found)
+    }
+
+    /// Searches the target's parts that are not checked yet for keys that differ in the candidate.
     async fn search(
         &mut self,
         run: &Run<'_, impl Statements + Rows>,
         method: &Method,
         copiers: &[Copier<'_>],
         pace: &mut Pace,
-    ) -> Step<Vec<LostHistory>> {
+    ) -> Step<Vec<DifferingKeys>> {
         let all_shards = if self.reach == Reach::AllShards { across(run, copiers).await? } else { None };
         let mut found = Vec::new();
         for (at, copier) in copiers.iter().enumerate() {
@@ -156,7 +214,12 @@ impl Comparison {
             for keys in each.map_err(|it| pace.failed(Work::Scan, what, copier.server, it))? {
                 let ask = |across| {
                     let keys = keys.clone();
-                    reader.timed(reader.with(effort).lost_history(ranges.clone(), keys, now_seconds, across))
+                    reader.timed(reader.with(effort).differing_keys(
+                        ranges.clone(),
+                        keys,
+                        now_seconds,
+                        across,
+                    ))
                 };
                 let mut answer = ask(all_shards.clone()).await;
                 if all_shards.is_some()
@@ -173,6 +236,10 @@ impl Comparison {
         }
         Ok(found)
     }
+}
+
+fn is_changed(keys: &DifferingKeys) -> bool {
+    keys.difference == Difference::Changed
 }
 
 /// Returns the elements of the sorting key by which the check can be split into smaller queries. Empty if a source has a TTL:

@@ -9,6 +9,7 @@ mod history;
 mod keys;
 mod merges;
 mod moves;
+mod new_rollup;
 mod numbering;
 mod order;
 mod pace;
@@ -254,7 +255,7 @@ impl CopyState {
     /// Forgets earlier failures and findings after the user has changed the spec, because they may not apply any more.
     pub(super) fn start_afresh(&mut self) {
         self.pace.forget_failures();
-        self.history.forget_losses();
+        self.history.forget_differences();
         self.cleaner.cannot_mask = None;
         self.tails.iter_mut().for_each(|tails| tails.overruns = 0);
     }

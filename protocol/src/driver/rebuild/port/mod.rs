@@ -14,7 +14,7 @@ use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
 use crate::observation::mutation::Mutation;
 use crate::observation::parts::{Ends, Part};
-use crate::observation::rebuild::{Both, SnapshotRequest, Table, TableSnapshot};
+use crate::observation::rebuild::{Both, SnapshotRequest, TableSnapshot};
 use crate::rebuild::candidate::redesign::clue::Clue;
 use crate::rebuild::chunks::threads::Allowance;
 use crate::rebuild::comparison::identity::Scan;
@@ -22,7 +22,6 @@ use crate::rebuild::method::Method;
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::side::Structure;
-use crate::rebuild::variants::backfill::losses::Past;
 use crate::rebuild::variants::replicate::readers::Configuration;
 use crate::rebuild::writers::Profile;
 use crate::rebuild::writers::query_log::{RefusedInserts, Seen, Writer};
@@ -89,9 +88,6 @@ pub trait Tables: Process {
     fn finished_mutations(&self, server: &ServerUuid, table: &TableName) -> impl Reply<Vec<Mutation>>;
     /// The lowest uncommitted block of each partition below these Keeper paths (Y-2).
     fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> impl Reply<Vec<Ends>>;
-    /// What one server still shows of the past of a view, of its source and of the target (Y-13).
-    fn past(&self, server: &ServerUuid, view: &TableName, source: &Table, target: &Table)
-    -> impl Reply<Past>;
     /// The tables that have the mark of a pause, in every database of every server (Y-6).
     fn paused_tables(&self) -> impl Reply<BTreeSet<TableName>>;
     /// Whether the DDL queue has an unfinished entry (Y-4).
@@ -123,8 +119,17 @@ pub trait QueryLog: Process {
     fn hidden_changes(&self, names: &Names, since_ms: u64) -> impl Reply<Vec<Logged>>;
     /// Whether a statement that was logged since this time may have changed which row policies apply to these tables (Y-12).
     fn policies_changed(&self, tables: &[TableName], since_ms: u64) -> impl Reply<bool>;
-    /// When the query log shows the creation of a table, or 0 (Y-13).
-    fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> impl Reply<u64>;
+    /// When the first server created this table without rows, in milliseconds. It is `None` unless every server's log shows that (Y-13).
+    fn logged_creation(&self, table: &TableName) -> impl Reply<Option<u64>>;
+    /// Whether a statement that was logged since this time, and is no insert, may have changed the rows of the target or of a source,
+    /// or the views that write to the target (Y-13).
+    fn rollup_altered(
+        &self,
+        target: &TableName,
+        sources: &[TableName],
+        views: &[TableName],
+        since_ms: u64,
+    ) -> impl Reply<bool>;
     /// The users whose logged queries since this time have `clusterAllReplicas` and the target's name (Y-21).
     fn readers_of_all_replicas(&self, names: &Names, since_ms: u64) -> impl Reply<BTreeSet<String>>;
 }

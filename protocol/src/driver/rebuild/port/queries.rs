@@ -6,7 +6,7 @@ use crate::rebuild::chunks::chunk::{Across, ByShard, Chunk, Ranges};
 use crate::rebuild::comparison::division::Border;
 use crate::rebuild::comparison::division::Keys;
 use crate::rebuild::comparison::identity::Scan;
-use crate::rebuild::method::history::Loss;
+use crate::rebuild::method::history::Difference;
 use crate::rebuild::method::lookup::Lookup;
 use crate::rebuild::variants::replicate::shared::Overlap;
 use crate::rebuild::variants::replicate::shared::Probe;
@@ -45,15 +45,15 @@ pub trait Queries: Copy + Send {
     ) -> impl Reply<Vec<Border>, QueryError>;
     /// The first block of this shard's parts with a key that has rows on another shard, from the blocks in `moved` on (Y-14).
     fn waiting(self, moved: ByShard) -> impl Reply<Ends, QueryError>;
-    /// The partitions of the target that would lose history, by the keys whose parts end within these ranges. With `across`, the rows
-    /// of those keys are read on all shards (Y-13).
-    fn lost_history(
+    /// How the target differs from the candidate, in the keys whose parts end within these ranges. With `across`, the rows of those
+    /// keys are read on all shards (Y-13).
+    fn differing_keys(
         self,
         ranges: Ranges,
         keys: Keys,
         now_seconds: u64,
         across: Option<Across>,
-    ) -> impl Reply<Vec<LostHistory>, QueryError>;
+    ) -> impl Reply<Vec<DifferingKeys>, QueryError>;
     /// What the candidate will have, by one of `step` granules of the target (Y-19).
     fn outlook(self, step: u64) -> impl Reply<Outlook, QueryError>;
     /// The rows of such a sample that the candidate will not have (Y-18).
@@ -162,9 +162,11 @@ pub struct ExpiredRows {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LostHistory {
+pub struct DifferingKeys {
     pub partition: String,
-    pub cause: Loss,
+    pub difference: Difference,
+    /// How many keys of the partition differ in this way.
+    pub count: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

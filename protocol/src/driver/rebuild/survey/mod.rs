@@ -112,6 +112,8 @@ pub(super) struct Survey {
     pub(super) workload: Option<String>,
     /// It stands against a pause, but not against the copy.
     pub(super) unpausable: Option<Finding>,
+    /// The tables whose inserts reach the target.
+    pub(super) inlets: Inlets,
     /// This snapshot has the feeders as well as the target and the candidate.
     pub(super) snapshot: TableSnapshot,
     /// The tables that hold back inserts on some server.
@@ -263,8 +265,6 @@ pub(super) async fn survey(
     view.warnings.extend(or_refusal(of_windows, &mut refusals));
     let feeders = or_refusal(writers.inflow.feeders(&request.databases), &mut refusals);
     let unpausable = or_refusal(writers.check(&scene), &mut refusals);
-    let loses_history =
-        or_refusal(variants::check_history(&scene, logs, &writers, &method).await, &mut refusals);
     refuse(&Reader { port, method: &method, server: first.server }, refusals).await?;
     Ok(Survey {
         method,
@@ -273,7 +273,8 @@ pub(super) async fn survey(
         consumers: writers.inflow.consumers(),
         refreshing: writers.refreshing.clone(),
         workload: writers.workload.map(str::to_owned),
-        unpausable: unpausable.or(loses_history),
+        unpausable,
+        inlets: scene.inlets,
         snapshot: scene.snapshot,
         holding: scene.activity.replicas.into_iter().flat_map(|it| it.holding).collect(),
         flow,

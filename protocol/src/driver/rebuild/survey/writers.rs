@@ -26,7 +26,7 @@ const DOUBTS_MAX: usize = 4;
 pub(super) struct Writers<'a> {
     pub(super) inflow: Inflow<'a>,
     /// The recent inserts, unless a server logs no queries.
-    pub(super) logged: Option<Vec<Writer>>,
+    logged: Option<Vec<Writer>>,
     /// The clients in this workload wait for the switch.
     pub(super) workload: Option<&'a str>,
     /// The refreshable views between whose refreshes the pause must fit.

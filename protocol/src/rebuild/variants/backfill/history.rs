@@ -1,60 +1,61 @@
-//! Chooses the keys and totals that show whether the old table has data which the views' source tables no longer have (Y-13).
+//! Chooses the keys, totals and values that show whether the old table has anything that its views no longer give (Y-13).
 
+use super::finalized;
 use crate::observation::rebuild::Both;
 use crate::rebuild::candidate::mapping::Mapping;
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::comparison::identity::Value;
 use crate::rebuild::method::Method;
 use crate::rebuild::method::feed::Split;
-use crate::rebuild::method::history::{History, Total};
+use crate::rebuild::method::history::{Difference, History, Measure};
 use crate::rebuild::table::aggregates::{adds_up, is_state, named_by, over_rows, plain};
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::{bare, reads};
 use crate::rebuild::table::side::{Expiry, Family};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
-
-/// How far two computations of the same total may differ, in parts per million: for Float32, Float64 and estimates such as `uniq`.
-const FLOAT32_ERROR: u32 = 1_000;
-const FLOAT64_ERROR: u32 = 1;
-const ESTIMATE_ERROR: u32 = 20_000;
+use std::collections::BTreeSet;
 
 impl History {
-    pub(super) fn of(mapping: &Mapping, views: &[Method], kept: &Partitions) -> Self {
+    /// `is_repeatable` says that the views give the same values whenever they get the same rows.
+    pub(super) fn of(
+        mapping: &Mapping,
+        views: &[Method],
+        kept: &Partitions,
+        refused: BTreeSet<Difference>,
+        is_repeatable: bool,
+    ) -> Self {
         let Mapping { old, new, .. } = mapping;
         let feeds = Vec::from_iter(views.iter().filter_map(|it| it.feed()));
         let relates_rows = feeds.iter().any(|it| it.relates_rows);
         let counts_rows = !new.merges_rows() && !relates_rows && !feeds.iter().any(|it| it.groups_rows);
-        let (mut totals, mut uncompared, mut has_sum) = (Vec::new(), Vec::new(), false);
+        let (mut totals, mut has_sum) = (Vec::new(), counts_rows);
         for column in new.columns.iter().filter(|it| mapping.origin(it).is_some()) {
-            let mut splits = Vec::from_iter(feeds.iter().filter_map(|it| it.splits.get(&column.name)));
-            splits.dedup();
+            let splits = splits_of(views, column);
             let is_version = new.version().and_then(|it| bare(it)).as_ref() == Some(&column.name);
+            let is_stamped = feeds.iter().any(|it| it.stamped.contains(&column.name));
             let function = match splits[..] {
-                _ if splits.contains(&&Split::Changed) || (relates_rows && !new.has_in_keys(column)) => None,
-                // A key column that comes from the clock cannot be compared. Rows are then grouped more coarsely, so added rows can
-                // hide a loss.
-                _ if new.has_in_keys(column) && feeds.iter().any(|it| it.stamped.contains(&column.name)) => {
-                    None
+                _ if splits.contains(&&Split::Changed) || (relates_rows && !new.has_in_keys(column)) => {
+                    continue;
                 }
-                _ if is_version => Some("max"),
-                _ if new.combines(column) => Some("sum"),
+                _ if new.has_in_keys(column) && is_stamped => continue,
+                _ if is_version => "max",
+                _ if new.combines(column) => "sum",
                 _ if new.merges_rows() || counts_rows => continue,
-                [] if new.follows_from(&identifier(&column.name), &new.identity()) => continue,
-                [Split::Total(function)] => Some(function.as_str()),
-                _ => None,
+                [Split::Total(function)] => function.as_str(),
+                _ => continue,
             };
-            let function = function.map(|it| named_by(column).unwrap_or_else(|| it.to_owned()));
-            if let Some(total) = function.as_ref().and_then(|it| total(mapping, column, it)) {
-                has_sum |= function.is_some_and(|it| adds_up(&it));
+            let function = named_by(column).unwrap_or_else(|| function.to_owned());
+            if let Some(total) = total(mapping, column, &function) {
+                has_sum |= adds_up(&function);
                 totals.push(total);
-            } else {
-                uncompared.push(column.name.clone());
             }
         }
         if counts_rows {
-            totals
-                .push(Total { value: Both { old: "count()", new: "count()" }.map(str::to_owned), error: 0 });
+            totals.push(Measure {
+                value: Both { old: "count()", new: "count()" }.map(str::to_owned),
+                error: 0,
+            });
         }
         let in_both = |old: String| Some(Value { new: mapping.on_new(&old)?, old });
         let is_key = |it: &Value| {
@@ -63,16 +64,37 @@ impl History {
         };
         let on_old =
             |it: &Expiry| Expiry { at: mapping.on_old(&it.at), condition: mapping.on_old(&it.condition) };
+        let on_new = |rule: &Expiry| {
+            Some(Expiry { at: mapping.on_new(&rule.at)?, condition: mapping.on_new(&rule.condition)? })
+        };
+        let key = Vec::from_iter(old.identity().into_iter().filter_map(in_both).filter(is_key));
+        let compares_values = refused.contains(&Difference::Changed);
+        // A merged row may expire with the earliest of the rows that it combines, so it still counts.
+        let new_expiry = old.expiry.iter().filter_map(on_new).chain(new.expiry.clone());
         Self {
-            key: old.identity().into_iter().filter_map(in_both).filter(is_key).collect(),
+            values: if compares_values {
+                finalized::values(mapping, views, &key, counts_rows)
+            } else {
+                Vec::new()
+            },
+            key,
             drops_zeros: new.family == Family::Summing && !totals.is_empty(),
-            expiry: new.expiry.iter().map(on_old).chain(old.expiry.clone()).collect(),
+            old_expiry: new.expiry.iter().map(on_old).chain(old.expiry.clone()).collect(),
+            new_expiry: new_expiry.filter(|_| !new.merges_rows()).collect(),
             kept: kept.clone(),
             totals,
-            uncompared,
-            has_sum,
+            refused,
+            // No log shows what a TTL deletes, and without a sum the comparison takes that for added rows.
+            follows_the_log: is_repeatable && (has_sum || feeds.iter().all(|feed| feed.expiry.is_empty())),
         }
     }
+}
+
+/// How the views' results for this column depend on the split into inserts, unless they do not.
+pub(super) fn splits_of<'a>(views: &'a [Method], column: &Column) -> Vec<&'a Split> {
+    let mut splits = Vec::from_iter(views.iter().filter_map(|view| view.feed()?.splits.get(&column.name)));
+    splits.dedup();
+    splits
 }
 
 /// Whether an expression over the candidate's columns reads an aggregate of one of these views, or the time of an insert.
@@ -85,13 +107,10 @@ pub(super) fn depends_on_the_split(views: &[Method], expression: &str) -> bool {
     })
 }
 
-fn total(mapping: &Mapping, column: &Column, function: &str) -> Option<Total> {
+fn total(mapping: &Mapping, column: &Column, function: &str) -> Option<Measure> {
     let origin = mapping.origin(column)?;
     let value = Value { old: merged(origin, function)?, new: merged(column, function)? };
-    let has = |text: &str| column.data_type.contains(text) || origin.data_type.contains(text);
-    let errors =
-        [("(uniqExact", 0), ("(uniq", ESTIMATE_ERROR), ("Float64", FLOAT64_ERROR), ("Float", FLOAT32_ERROR)];
-    Some(Total { value, error: errors.iter().find(|(text, _)| has(text)).map_or(0, |(_, error)| *error) })
+    Some(Measure { value, error: finalized::rounding(origin, column, function) })
 }
 
 /// Gives SQL that aggregates the column into a number which more rows do not lower, or `None` if there is no such number. It uses

@@ -4,9 +4,9 @@
 //! [`Backfill::extend`] is the entry point. It gives each view a copy method of its own, or refuses the view.
 
 mod columns;
+mod finalized;
 mod grouping;
 mod history;
-pub mod losses;
 mod overflow;
 mod select;
 mod source;
@@ -22,7 +22,7 @@ use crate::rebuild::chunks::unit::Unit;
 use crate::rebuild::comparison::criteria::Criteria;
 use crate::rebuild::comparison::identity::{Scan, Value};
 use crate::rebuild::method::feed::{Feed, Merged, Split};
-use crate::rebuild::method::history::History;
+use crate::rebuild::method::history::{Difference, History};
 use crate::rebuild::method::input::{Input, Recomputation};
 use crate::rebuild::method::sharding::Sharding;
 use crate::rebuild::method::{Method, check_engines};
@@ -155,7 +155,9 @@ impl Backfill<'_> {
                 .warnings
                 .push(format!("these partitions keep their rows, and get none of the history: {ids}"));
         }
-        let history = History::of(&method.mapping, &methods, self.kept);
+        let is_repeatable = methods.iter().flat_map(Method::feeds).all(|(_, feed)| feed.is_repeatable);
+        let refused = Difference::refused(self.accepted);
+        let history = History::of(&method.mapping, &methods, self.kept, refused, is_repeatable);
         method.input = Input::Kept(Recomputation { views: methods, history });
     }
 
@@ -235,7 +237,7 @@ impl Backfill<'_> {
             .iter()
             .map(|it| (it.name.clone(), grouping.split(new, it, mapping.old.column(&it.name))));
         let joins = query::tables(view.text).iter().any(|it| *it != source.name && self.lookups.contains(it));
-        let feed = Feed {
+        let mut feed = Feed {
             view: name.clone(),
             prefix,
             query: Query::around(&overflow::guarded_query(view.text, grouping), &source.name),
@@ -254,7 +256,11 @@ impl Backfill<'_> {
             is_recomputed: self.is_recomputed(&mapping),
             functions: functions(view.text, !clock_results.is_empty(), &mapping, &computed),
             zones: view.zones.clone(),
+            is_repeatable: true,
         };
+        let mut replaced = new.stored_columns();
+        replaced.retain(|column| self.replaced.contains(&column.name));
+        feed.is_repeatable = values::changes(view.text, &reading, &feed, &replaced).is_empty();
         let sharding = view.through.as_ref().map(|(_, it)| it.clone()).filter(|it| it.weights.len() > 1);
         self.refusals.extend(overflow::objection(&tokens, select).map(|why| refused(name, why)));
         self.check_columns(view, &mapping, &feed);
@@ -321,16 +327,17 @@ impl Backfill<'_> {
         self.risks(&feed.view, Risk::OtherBatches, &why);
     }
 
-    /// Asks for a risk if stored values may change, although the source has all its rows. Gives the view's warnings, which also cover
-    /// the columns and tables that have no values yet.
+    /// Asks for a risk before the copy if stored values are bound to change. The comparison finds all other changes (Y-13). Gives
+    /// warnings, which also cover the columns and tables that have no values yet.
     fn check_values(&mut self, view: &View<'_>, reading: &Reading<'_>, feed: &Feed) -> Vec<String> {
         let Reading { grouping, source, mapping: Mapping { new, .. }, .. } = reading;
-        let mut replaced = new.stored_columns();
-        replaced.retain(|it| self.replaced.contains(&it.name));
-        let changes = values::changes(view.text, reading, feed, &replaced).join("; ");
-        if !changes.is_empty() {
+        let mut stamped = feed.stamped.clone();
+        stamped.retain(|name| self.replaced.contains(name));
+        if !stamped.is_empty() {
             let why = format!(
-                "the table has rows whose values may change, because {changes}; list the partitions that have rows in spec.backfill.keepPartitions"
+                "the table has rows whose values would change, because {} {}; list the partitions that have rows in spec.backfill.keepPartitions",
+                values::STAMPS,
+                stamped.join(", ")
             );
             self.risks(&feed.view, Risk::RecomputedValues, &why);
         }

@@ -26,6 +26,16 @@ fn refusals(source: &str, target: (&str, &str), text: &str) -> Vec<Finding> {
 
 /// The target has values in the `replaced` columns.
 fn refusals_with_values(source: &str, target: (&str, &str), text: &str, replaced: &[&str]) -> Vec<Finding> {
+    judged(source, target, text, replaced).1
+}
+
+/// Gives the view's method, if it has one, and its refusals.
+fn judged(
+    source: &str,
+    target: (&str, &str),
+    text: &str,
+    replaced: &[&str],
+) -> (Option<Method>, Vec<Finding>) {
     let ((source, structure), (target, own)) = (table(source, "k, d"), table(target.0, target.1));
     let route = Route { view: TableName::default(), source: source.name.clone(), through: None };
     let output = reads(text.split(" FROM").next().unwrap(), &own.columns).into_iter().cloned().collect();
@@ -50,7 +60,7 @@ fn refusals_with_values(source: &str, target: (&str, &str), text: &str, replaced
     };
     let judged =
         backfill.method(&view, &Side::of(&target, &own, ErrorCode::TargetInvalid).unwrap(), prefix(0));
-    backfill.refusals.into_iter().chain(judged.err()).collect()
+    (judged.clone().ok(), backfill.refusals.into_iter().chain(judged.err()).collect())
 }
 
 // proves: Y-12
@@ -129,25 +139,50 @@ fn a_view_needs_exactly_the_risks_of_its_shape() {
 
 // proves: Y-12
 #[test]
-fn stored_values_that_may_change_need_a_risk() {
+fn only_the_clock_needs_a_risk_before_the_values_are_compared() {
     let (plain, sums) = (("MergeTree", "k"), ("SummingMergeTree(n)", "k"));
     for (target, text, may_change) in [
-        (plain, "SELECT k, n FROM db.t AS t INNER JOIN db.u AS u ON t.k = u.k", true),
-        (plain, "SELECT k, n FROM db.t WHERE k IN (db.u)", true),
-        (plain, "SELECT k, n FROM db.t WHERE k IN (SELECT k FROM db.u)", true),
-        (plain, "SELECT k, dictGet('db.u', 'n', k) AS n FROM db.t", true),
         (plain, "SELECT k, now() AS n FROM db.t", true),
-        (plain, "SELECT k, any(n) AS n FROM db.t GROUP BY k", true),
-        (sums, "SELECT k, n, v FROM db.t", true),
-        (sums, "SELECT k, n FROM db.t", false),
-        (plain, "SELECT k, n FROM db.t AS t ARRAY JOIN t.list AS n WHERE k IN (1.5, 2)", false),
-        (plain, "SELECT k, n FROM (SELECT k, n FROM db.t) AS t CROSS JOIN numbers(3) AS u", false),
         (plain, "SELECT k, now() AS d FROM db.t", false),
+        (plain, "SELECT k, n FROM db.t AS t INNER JOIN db.u AS u ON t.k = u.k", false),
+        (plain, "SELECT k, dictGet('db.u', 'n', k) AS n FROM db.t", false),
+        (plain, "SELECT k, any(n) AS n FROM db.t GROUP BY k", false),
+        (sums, "SELECT k, n, v FROM db.t", false),
     ] {
         let found = refusals_with_values("MergeTree", target, text, &["k", "n", "v"]);
         let named = Vec::from_iter(found.iter().map(|it| it.message.contains(&RecomputedValues.to_string())));
         assert_eq!(named, Vec::from_iter(may_change.then_some(true)), "{text}");
         assert_eq!(refusals("MergeTree", target, text), [], "{text}");
+    }
+}
+
+// proves: Y-13
+#[test]
+fn only_recomputed_values_allows_a_value_to_change() {
+    let refused = |risks: &[Risk]| Vec::from_iter(Difference::refused(&risks.iter().copied().collect()));
+    assert_eq!(refused(&[LostHistory, OtherBatches, Deduplication]), [Difference::Changed]);
+    assert_eq!(refused(&[RecomputedValues]), [Difference::Expiring, Difference::Missing, Difference::Shrunk]);
+}
+
+// proves: Y-13
+#[test]
+fn a_view_is_repeatable_unless_another_table_the_clock_or_an_order_decides_a_value() {
+    let (plain, sums) = (("MergeTree", "k"), ("SummingMergeTree(n)", "k"));
+    for (target, text, is_repeatable) in [
+        (plain, "SELECT k, n FROM db.t AS t INNER JOIN db.u AS u ON t.k = u.k", false),
+        (plain, "SELECT k, n FROM db.t WHERE k IN (db.u)", false),
+        (plain, "SELECT k, n FROM db.t WHERE k IN (SELECT k FROM db.u)", false),
+        (plain, "SELECT k, dictGet('db.u', 'n', k) AS n FROM db.t", false),
+        (plain, "SELECT k, now() AS n FROM db.t", false),
+        (plain, "SELECT k, any(n) AS n FROM db.t GROUP BY k", false),
+        (sums, "SELECT k, n, v FROM db.t", false),
+        (sums, "SELECT k, n FROM db.t", true),
+        (plain, "SELECT k, now() AS d FROM db.t", true),
+        (plain, "SELECT k, n FROM db.t AS t ARRAY JOIN t.list AS n WHERE k IN (1.5, 2)", true),
+        (plain, "SELECT k, n FROM (SELECT k, n FROM db.t) AS t CROSS JOIN numbers(3) AS u", true),
+    ] {
+        let method = judged("MergeTree", target, text, &["k", "n", "v"]).0.unwrap();
+        assert_eq!(method.feed().unwrap().is_repeatable, is_repeatable, "{text}");
     }
 }
 

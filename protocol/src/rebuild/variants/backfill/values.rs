@@ -10,6 +10,7 @@ use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
 use crate::sql::quoting::identifier;
 use crate::sql::walk::{called, functions};
 
+pub(super) const STAMPS: &str = "now() or the like gives the time of the backfill to";
 /// Functions whose names begin like this read a dictionary or a Join table.
 const LOOKUPS: [&str; 3] = ["dict", "joinget", "region"];
 /// The results of these aggregate functions depend on the order of their rows.
@@ -36,12 +37,12 @@ pub(super) fn changes(text: &str, reading: &Reading<'_>, feed: &Feed, columns: &
     let looks_up =
         !feed.lookups.is_empty() || reads_another_table(text, &source.name) || calls_a_lookup(text, source);
     let all = [
-        (looks_up && !columns.is_empty())
+        looks_up
             .then(|| "a JOIN, a subquery or a dictionary gives today's values, also for old rows".to_owned()),
         named("a dictionary gives today's values to the default of", &|it| {
             has_lookup(&mapping.on_old(&identifier(&it.name)))
         }),
-        named("now() or the like gives the time of the backfill to", &|it| feed.stamped.contains(&it.name)),
+        named(STAMPS, &|it| feed.stamped.contains(&it.name)),
         named("the order of the inserts is unknown, and decides the value of", &|it| {
             depends_on_the_order(reading, it)
         }),
@@ -93,8 +94,6 @@ fn depends_on_the_order(Reading { select, mapping, .. }: &Reading<'_>, column: &
     };
     let is_key = |output: &&Column| new.follows_from(&identifier(&output.name), &new.identity());
     let merges_choose = match new.merge_of(column) {
-        // Such a column needs `Deduplication`, whether or not the table has rows.
-        Some(merge) if merge == "anylast" => return false,
         Some(merge) => is_by_order(&merge),
         None => new.arbitrary_columns().is_some_and(|names| names.contains(&column.name.as_str())),
     };

@@ -72,7 +72,7 @@ impl Scenario {
         match self.variant {
             Variant::Rebuild => json!({"accept": self.accept}),
             // The rows that the source's TTL deletes meanwhile are history.
-            Variant::Backfill => json!({"backfill": {}, "accept": ["LostHistory"]}),
+            Variant::Backfill => json!({"backfill": {}, "accept": ["LostHistory", "RecomputedValues"]}),
             Variant::Rebalance => {
                 json!({"rebalance": {"distributed": format!("{}_all", trial.target)}, "accept": ["MixedReads", "RepeatedInserts"]})
             }

@@ -1,6 +1,5 @@
 //! Finds the views of a backfill, and what refuses them (Y-12).
 
-use super::history::{guarded_history, replaces_rows};
 use super::rebalance::try_sharding;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::failure::refused as failed;
@@ -12,8 +11,9 @@ use crate::driver::rebuild::survey::scene::{Scene, listed};
 use crate::driver::rebuild::survey::writers::Writers;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::chunks::chunk::Chunk;
+use crate::rebuild::chunks::chunk::{Chunk, Ranges};
 use crate::rebuild::chunks::sources;
+use crate::rebuild::comparison::division::Keys;
 use crate::rebuild::method::Method;
 use crate::rebuild::table::query;
 use crate::rebuild::table::side::Structure;
@@ -138,9 +138,6 @@ pub(super) async fn extend(
             Rule::Y12.blocks(ErrorCode::TargetInvalid, message).unless_accepted(Risk::RecomputedValues),
         );
     }
-    let columns =
-        guarded_history(request, method).map(|it| it.uncompared.join(", ")).filter(|it| !it.is_empty());
-    method.warnings.extend(columns.map(|it| format!("the history of these columns is not compared: {it}")));
     let unfired = "views that read the table are not fired, so these may need a backfill next";
     if let Some(warning) = listed(unfired, &scene.inlets.fed_by_end()) {
         if !request.accepted.contains(&Risk::StaleViews) {
@@ -154,7 +151,13 @@ pub(super) async fn extend(
     method.each().filter_map(|it| it.destination.sharding()).map(|it| scene.digest_of(it)).collect()
 }
 
-/// Whether a server still shows that somebody has updated or deleted rows of a table that the backfill fills anew.
+/// Whether this server's target has rows outside of the kept partitions.
+fn replaces_rows(pair: &Pair<'_>, kept: &Partitions) -> bool {
+    pair.tables.old.parts.list.iter().any(|part| !kept.contains(&part.partition))
+}
+
+/// Whether a server still shows that somebody has updated or deleted rows of a table that the backfill fills anew. The comparison
+/// takes a deleted key for a new one, and does not read a key again after an UPDATE.
 async fn was_edited(scene: &Scene<'_, impl Tables + Rows>, kept: &Partitions) -> Result<bool, Finding> {
     for pair in scene.pairs()?.iter().filter(|pair| replaces_rows(pair, kept)) {
         let table = pair.tables.old;
@@ -307,4 +310,19 @@ pub(in crate::driver::rebuild::survey) async fn refusals_of_views(
     }
     let transient = refusals.iter().find(|it| it.severity != Severity::Block).cloned();
     transient.map_or(Ok(refusals), Err)
+}
+
+/// The keys and values of the target must be comparable with those of the candidate (Y-13).
+pub(super) async fn try_comparison(reader: &Reader<'_, impl Rows>) -> Result<(), Finding> {
+    let Err(error) = reader.ask().differing_keys(Ranges::new(), Keys::OfNewRows, 0, None).await else {
+        return Ok(());
+    };
+    if error.is_transient() {
+        return Err(reader.refused(error));
+    }
+    let message = format!(
+        "backfill: the candidate cannot be compared with the target ({error}); keep the types of its keys and values, or add LostHistory and RecomputedValues to spec.accept"
+    );
+    let refusal = Rule::Y13.blocks(ErrorCode::RowCountMismatch, message);
+    Err(refusal.unless_accepted(Risk::LostHistory).unless_accepted(Risk::RecomputedValues))
 }

@@ -1,15 +1,13 @@
 //! The part of a survey that depends on where the rows come from and where they go. This file chooses by those two values, and each
-//! other file belongs to one variant: `history` to a backfill, and `neighbours` to a rebalance.
+//! other file belongs to one variant, and `neighbours` to a rebalance.
 
 mod backfill;
-mod history;
 mod neighbours;
 mod rebalance;
 mod replicate;
 
 pub(super) use crate::rebuild::variants::backfill::all_at_once;
 pub(super) use backfill::{lookups, refusals_of_views, routes};
-pub(super) use history::check_history;
 pub(super) use replicate::CopyChecks;
 pub(in crate::driver::rebuild) use replicate::check_copies;
 
@@ -75,7 +73,7 @@ pub(super) async fn try_queries(
         Destination::SameShard => {}
     }
     if request.guards_history() {
-        history::try_comparison(reader).await?;
+        backfill::try_comparison(reader).await?;
     }
     Ok(())
 }

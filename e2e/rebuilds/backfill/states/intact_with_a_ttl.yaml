@@ -1,22 +1,14 @@
-# The status names the columns that were not compared. The source has a TTL, and only the query log shows that the rollup is too
-# young to have outlived a row.
+# The source has a TTL, which has deleted nothing yet. Every value is equal, so the spec need not accept a risk.
 # proves: Y-13
 steps:
   - sql: |
-      CREATE TABLE like_raw (user UInt64, at DateTime('UTC'), path String, bytes UInt64)
+      CREATE TABLE raw (user UInt64, at DateTime('UTC'), path String, bytes UInt64)
         ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY (user, at) TTL at + INTERVAL 30 YEAR;
-      CREATE TABLE like_target (
+      CREATE TABLE target (
         user UInt64, bytes_by_path SimpleAggregateFunction(sumMap, Tuple(Array(String), Array(UInt64))),
         mean_bytes AggregateFunction(avg, UInt64), entry_path AggregateFunction(argMin, String, DateTime('UTC')))
         ENGINE = AggregatingMergeTree ORDER BY user;
-  # These are defaults, which the test servers turn off.
-  - settings: {fsync_metadata: "1", log_profile_events: "1"}
-  - sql: |
-      CREATE TABLE IF NOT EXISTS target AS like_target;
-      CREATE TABLE IF NOT EXISTS target__pub_new AS like_target;
-      CREATE TABLE IF NOT EXISTS raw AS like_raw;
-  - settings: {}
-  - sql: |
+      CREATE TABLE target__pub_new AS target;
       CREATE MATERIALIZED VIEW to_target TO target AS
         SELECT user, sumMap([path], [bytes]) AS bytes_by_path, avgState(bytes) AS mean_bytes, argMinState(path, at) AS entry_path
         FROM raw GROUP BY user;
@@ -25,7 +17,7 @@ steps:
         FROM numbers(0, 100);
       INSERT INTO raw SELECT number % 10, now() - 3600 + number, concat('/', toString(number % 7)), number FROM numbers(100, 100);
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Succeeded, warnings: [bytes_by_path, mean_bytes, entry_path]}
+  - expect: {status: Succeeded}
   - rows:
       of: SELECT user, sumMap(bytes_by_path), avgMerge(mean_bytes), argMinMerge(entry_path) FROM target GROUP BY user
       equal: SELECT user, sumMap([path], [bytes]), avg(bytes), argMin(path, at) FROM raw GROUP BY user
