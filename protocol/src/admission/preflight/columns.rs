@@ -31,6 +31,12 @@ pub(in crate::admission) fn columns_of(create_query: &str) -> Option<Vec<Column>
     (!columns.is_empty()).then_some(columns)
 }
 
+/// The time zone of a column of times, which is empty for the server's.
+pub(super) fn zone_of(Column { values, .. }: &Column) -> Option<String> {
+    let named = values.arguments.iter().find(|argument| argument.contains('\''));
+    values.name.starts_with("DateTime").then(|| named.cloned().unwrap_or_default())
+}
+
 /// Whether every value of `narrow` is one of `wide` too.
 pub(super) fn holds(wide: &Column, narrow: &Column) -> bool {
     wide.values.holds(&narrow.values)

@@ -3,7 +3,7 @@
 //! The two partition keys and the view's query tell. Whatever they leave open counts as not covered.
 
 use super::Definition;
-use super::columns::columns_of;
+use super::columns::{columns_of, zone_of};
 use super::usage::Usage;
 use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
 use crate::sql::shape::Shape;
@@ -68,8 +68,7 @@ impl Replaced<'_> {
     fn zones(&self, key: &[Vec<Token>]) -> Option<BTreeSet<String>> {
         let mut columns = columns_of(&self.definition.create_query)?;
         columns.retain(|column| key.iter().flatten().any(|token| name(token) == Some(&column.name)));
-        let times = columns.iter().filter(|column| column.data_type.contains("DateTime"));
-        Some(times.map(|column| column.data_type.split('\'').nth(1).unwrap_or_default().to_owned()).collect())
+        Some(columns.iter().filter_map(zone_of).collect())
     }
 }
 
