@@ -6,6 +6,7 @@ mod copies;
 mod deletions;
 mod judge;
 mod partitions;
+mod rollups;
 mod tables;
 mod twins;
 mod updates;
@@ -22,7 +23,7 @@ use publication_e2e::poll::{Seen, eventually};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-pub const AREA: &[&[Case]] = &[CASES];
+pub const AREA: &[&[Case]] = &[CASES, rollups::CASES];
 
 const CASES: &[Case] = &[
     case("races_on_two_replicas", 2, |s| Box::pin(judge::races(s, 1))),
