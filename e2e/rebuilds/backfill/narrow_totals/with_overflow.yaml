@@ -36,7 +36,7 @@ steps:
       ALTER TABLE to_target MODIFY QUERY
         SELECT id % 2 AS odd, sumWithOverflow(toUInt64(1)) AS views FROM raw GROUP BY odd;
       CREATE TABLE target__pub_wide (odd UInt8, views UInt64) ENGINE = MergeTree ORDER BY odd;
-  - rebuild: {candidate: target__pub_wide, backfill: {}, accept: [OtherBatches]}
+  - rebuild: {candidate: target__pub_wide, backfill: {}, accept: [OtherBatches, RecomputedValues]}
   - expect: {status: Succeeded}
   - rows:
       of: SELECT odd, sumArray(arrayFlatten([[views]])) FROM target GROUP BY odd
