@@ -816,6 +816,10 @@ spec:
                 description: How many of the replicas serve the new table, for example `2/2`.
                 maxLength: 16
                 type: string
+              restoredRows:
+                description: The rows of the table or the partitions that a rollback restores, over all shards.
+                format: int64
+                type: integer
               retained:
                 description: The old tables that the target retained when this publication succeeded, oldest first. The one with this publication's `operationId` is the table that it replaced.
                 items:

@@ -363,7 +363,7 @@ spec:
                 - memberUrl
                 type: object
               driftCheckSeconds:
-                description: How often the operator compares the published tables with their records. It reports differences in the `Drifted` condition and changes nothing. Off by default.
+                description: How often the operator compares the published tables with their records. It reports differences in the `Drifted` condition and changes nothing. Without this field, it looks every 300 seconds only for replicas of a shard whose tables do not replicate with each other.
                 format: int64
                 maximum: 604800.0
                 minimum: 1.0
@@ -518,7 +518,7 @@ spec:
             description: Result of the operator's last check of the cluster.
             properties:
               conditions:
-                description: '`Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked`, `RepointingBlocked`, `ExpiryBlocked`, `RequestsBlocked` and `RepairBlocked` appear only while true. Up to five blocked repairs also get a `RepairBlocked.<id>` each. `Drifted` needs `driftCheckSeconds`.'
+                description: '`Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked`, `RepointingBlocked`, `ExpiryBlocked`, `RequestsBlocked` and `RepairBlocked` appear only while true. Up to five blocked repairs also get a `RepairBlocked.<id>` each. So does `Drifted`, unless the spec has `driftCheckSeconds`.'
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -54,12 +54,13 @@ spec:
                 items:
                   description: |-
                     `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
-                    `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
+                    `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: a column changes its position, or inserts of the last 8 days, or a view,
                     would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, `where` leaves rows behind, or the new table has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
                     switch, a query can count moved rows twice or not at all; after `replicate`, one with `clusterAllReplicas` counts each row once for every replica.
                     `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
                     backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
                     `RepeatedRows`: with `replicate`, a row that several copies have counts once for each, or comes back although one has deleted it; or a table that becomes a `MergeTree` shows rows that `FINAL` hid.
+                    `ManyPartitions`: the new table has more partitions than an undo or another rebuild can copy.
                     `RecomputedValues`: a backfill gives stored rows what a JOIN, a dictionary or `now()` gives today, or the values of another order of the inserts.
                     `StaleViews`: the materialized views that read the target do not see a backfill's rows.
                   enum:
@@ -72,10 +73,11 @@ spec:
                   - OtherBatches
                   - UncheckedKeys
                   - RepeatedRows
+                  - ManyPartitions
                   - RecomputedValues
                   - StaleViews
                   type: string
-                maxItems: 11
+                maxItems: 12
                 type: array
               approval:
                 description: |-

@@ -162,9 +162,7 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
     if args.partitions {
         report.statements.extend(for_partitions(&object, &report.user));
     }
-    if object.follows_membership() {
-        report.statements.extend(for_following(&report.user));
-    }
+    report.statements.extend(for_following(&report.user));
     report.statements.extend(for_other_users(&client, &object, &report.user).await);
     let extras = Extras {
         backfill: args.backfill,
@@ -230,7 +228,7 @@ pub(super) fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Sta
     [on_each(&scopes(object), Some(user), &rights), merge_tree_engines(Some(user), Rule::T5, why)].concat()
 }
 
-/// what `membership: Follow` needs.
+/// what a server that joins needs.
 pub(super) fn for_following(user: &str) -> Vec<Statement> {
     engines(
         &["ReplicatedMergeTree"],

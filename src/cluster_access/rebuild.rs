@@ -107,6 +107,7 @@ pub(crate) fn request(
         RebuildRisk::OtherBatches => Risk::OtherBatches,
         RebuildRisk::UncheckedKeys => Risk::UncheckedKeys,
         RebuildRisk::RepeatedRows => Risk::RepeatedRows,
+        RebuildRisk::ManyPartitions => Risk::ManyPartitions,
         RebuildRisk::RecomputedValues => Risk::RecomputedValues,
         RebuildRisk::StaleViews => Risk::StaleViews,
     };

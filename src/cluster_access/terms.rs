@@ -33,6 +33,9 @@ pub(crate) fn terms(
     terms.distribute_by = object.spec.distribute_by.as_ref().map(|by| by.table.clone());
     terms.copied_from = object.annotations().get(COPIED_FROM_ANNOTATION).cloned();
     terms.retention = super::retention::asked(object, entries);
+    if terms.discards_writes || !terms.refuses_writes {
+        terms.retention = terms.retention.hiding_rows();
+    }
     terms.checks = super::checks::terms(object, entries)?;
     terms.references.declared = super::references::declared(object)?;
     terms.partitions = partitions(object);

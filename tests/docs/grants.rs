@@ -15,12 +15,11 @@ database `shop`, and the control database is `publication`. The operator's user 
 
 Every PublicationCluster needs the first section. Each later section shows what one field of the PublicationCluster,
 or one option of `grants`, adds. Keep the `SHOW` grants on `*.*`. With narrower ones, ClickHouse hides views and
-dictionaries from the operator and gives no error. The field `membership` needs its grant only if it is `Follow`.
+dictionaries from the operator and gives no error.
 ";
 
 /// The optional fields of a PublicationCluster that need grants, each with the options of `grants` that need the field.
-const FIELDS: [(&str, &[&str]); 5] = [
-    ("membership", &[]),
+const FIELDS: [(&str, &[&str]); 4] = [
     ("checkUser", &[]),
     ("rebuildUser", &["--rebuild-creates", "--backfill", "--rebalance", "--replicate"]),
     ("holdWriters", &[]),
@@ -38,7 +37,6 @@ fn cluster_with(field: Option<&str>) -> Value {
     });
     match field {
         None => {}
-        Some(key @ "membership") => spec[key] = json!("Follow"),
         Some(key @ "checkUser") => spec["access"][0][key] = json!({"secretRef": {"name": "checker"}}),
         Some(key @ "rebuildUser") => spec["access"][0][key] = json!({"secretRef": {"name": "rebuilder"}}),
         Some(key @ "holdWriters") => spec["access"][0][key] = json!({"workload": "writers"}),

@@ -6,6 +6,8 @@ steps:
       CREATE TABLE target__pub_new (tenant UInt8, n UInt8, uid String) ENGINE = MergeTree ORDER BY n;
   - sql: "insert /* a client */ into {db}.target (`n`, \"tenant\", uid) format RowBinary\n\u0001\u0002\u0001x"
   - rebuild: {candidate: target__pub_new}
+  - expect: {status: Blocked, error: [any client], lacks: [passes on, gives values]}
+  - change: {accept: [ChangedColumns]}
   - expect: {status: Succeeded}
   - sql: "insert /* a client */ into {db}.target (`n`, \"tenant\", uid) format RowBinary\n\u0001\u0002\u0001x"
   - rows:

@@ -9,6 +9,8 @@ steps:
       CREATE MATERIALIZED VIEW to_target TO target AS SELECT * FROM inlet;
       INSERT INTO inlet VALUES (1, 2, 'x');
   - rebuild: {candidate: target__pub_new}
+  - expect: {status: Blocked, error: [any client], lacks: [passes on, gives values]}
+  - change: {accept: [ChangedColumns]}
   - expect: {status: Succeeded}
   - sql: INSERT INTO inlet VALUES (1, 2, 'x')
   - rows:

@@ -10,6 +10,7 @@ pub mod deletions;
 pub mod distribution;
 mod layout;
 pub mod leftover;
+pub mod lost_inserts;
 pub(crate) mod new_table;
 pub mod partitions;
 pub mod placed;
@@ -129,6 +130,12 @@ pub fn admit(
         false => None,
     };
     let mut findings = judge.findings;
+    let is_empty = answer.replicas.iter().all(|replica| replica.count == Some(0));
+    let lacks_only_rows =
+        !rows.admits(0) && findings.iter().all(|finding| finding.code == ErrorCode::RowCountMismatch);
+    if terms.retention.restores.is_some() && is_empty && lacks_only_rows {
+        return Err(vec![retention::emptied(names)]);
+    }
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     let (Some(candidate), Some(row_count), true) = (candidate, row_count, findings.is_empty()) else {
         return Err(findings);

@@ -15,21 +15,29 @@ use crate::types::remedies;
 use crate::types::rule::Rule;
 
 const MAKE_ROOM: &str = "Drop one of the retained tables that `history` lists. Or set retain: with 0 the old table is dropped, and with more it pushes out the oldest one.";
+const RESTORE_EMPTY: &str = "Build the old data again and publish it. To restore the empty table anyway, create a new rollback with rows.min: 0 (--allow-empty).";
 const SAVE_LATE_WRITES: &str =
     "Insert the late rows into the live table if you need them, and drop the retained table.";
 
 impl Retention {
     /// What a publication asks for. Zero seconds mean that the old table is dropped, but a rollback always keeps it.
     pub fn asked(seconds: Option<u64>, restores: Option<Digest>) -> Self {
-        let by_default = seconds.is_none() && restores.is_none();
+        let by_default = seconds.is_none();
         let keeps = by_default || restores.is_some();
         let seconds = seconds.filter(|seconds| *seconds > 0).or(keeps.then_some(RETAIN_SECONDS_DEFAULT));
         Self { seconds, by_default, restores, moves: None }
     }
 
-    /// Whether somebody has asked to keep the old table, so that ClickHouse's size limits apply only when it expires (G-3).
+    /// The same for an operation that may discard writes. What a rollback replaces then has the only copy of them, so it is not
+    /// merely kept by default.
+    #[must_use]
+    pub fn hiding_rows(self) -> Self {
+        Self { by_default: self.by_default && self.restores.is_none(), ..self }
+    }
+
+    /// Whether the old table is kept whatever its size and its rows, so that ClickHouse's size limits apply only when it expires (G-3).
     pub(crate) fn is_on_purpose(&self) -> bool {
-        self.seconds.is_some() && !self.by_default
+        self.seconds.is_some() && (!self.by_default || self.restores.is_some())
     }
 }
 
@@ -94,6 +102,19 @@ pub(crate) fn restored<'a>(
         return Err(Rule::R5.waits(ErrorCode::AuthorityConflict, message).remedied(remedies::EXPIRY_FIRST));
     }
     Ok(wanted)
+}
+
+/// A retained table gets no further rows, so a rollback that expects some does not wait for them.
+pub(crate) fn emptied(names: &Names) -> Finding {
+    let message = format!(
+        "restore.operationId: the table that {} would go back to has no rows. Its TTL may have deleted them since it was replaced",
+        names.target
+    );
+    Rule::R6.blocks(ErrorCode::RowCountMismatch, message).remedied(RESTORE_EMPTY)
+}
+
+pub(crate) fn is_emptied(finding: &Finding) -> bool {
+    finding.is_about(Rule::R6) && finding.code == ErrorCode::RowCountMismatch
 }
 
 /// Fails if the generation is the plain copies that a union has replaced. `recorded` is the inventory that its identities follow (Y-21).

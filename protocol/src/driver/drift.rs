@@ -29,6 +29,8 @@ pub enum Difference {
     Missing,
     /// Another table has the name.
     Replaced,
+    /// The table does not replicate with that of another replica of the shard.
+    Unreplicated,
     /// The table's columns, keys or settings have changed.
     Altered,
     /// The table is not the published one, and the record no longer says in what.
@@ -86,6 +88,19 @@ impl Published {
         let gone =
             self.holders.iter().flatten().filter(|holder| found.iter().all(|(server, _)| server != *holder));
         differing.chain(gone.map(|holder| (holder.clone(), Difference::Missing))).collect()
+    }
+
+    /// The replicas of one shard whose table does not replicate with the published one, or else with that of the first replica.
+    /// Plain tables replicate with none, so a shard that has only those is left out.
+    pub fn unreplicated(&self, shard: &[(ServerUuid, TableFact)]) -> Vec<(ServerUuid, Difference)> {
+        let tables = || shard.iter().filter_map(|(server, fact)| Some((server, fact.identity()?)));
+        let replicated = || tables().map(|(_, table)| table).filter(|table| table.is_replicated());
+        let Some(live) = replicated().find(|table| self.is_replicated_by(table)).or(replicated().next())
+        else {
+            return Vec::new();
+        };
+        let apart = tables().filter(|(_, table)| !live.replicates_with(table));
+        apart.map(|(server, _)| (server.clone(), Difference::Unreplicated)).collect()
     }
 
     /// A replica that joined after the publication has its own UUID for the same Keeper path.

@@ -5,6 +5,7 @@ use crate::admission::age::Creations;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::deletions::{Deletions, DeletionsAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use crate::admission::lost_inserts::{LostInserts, LostInsertsAsk};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
@@ -109,6 +110,8 @@ pub trait Catalog {
     fn creations(&self, database: &str, tables: &[&str]) -> impl Future<Output = Creations> + Send;
     /// flushes and reads the part log of each replica.
     fn deletions(&self, ask: &DeletionsAsk) -> impl Future<Output = Deletions> + Send;
+    /// G-7: the queued inserts that a swap has made each replica fail.
+    fn lost_inserts(&self, ask: &LostInsertsAsk) -> impl Future<Output = LostInserts> + Send;
     /// Why the table's replication queue keeps failing, on the replicas that answer. It explains a wait, and decides nothing.
     fn queue_errors(&self, table: &TableName) -> impl Future<Output = Vec<QueueError>> + Send;
     /// Y: the tables of a rebuild, each replica at its own endpoint.

@@ -34,6 +34,8 @@ pub(crate) enum CallData {
     Activity,
     /// The creations of these tables, and the last writes to them.
     LastWrites(Vec<String>),
+    /// The model has no asynchronous inserts, so none is lost.
+    OldTable(Vec<String>),
     Preflight(PreflightAsk),
     Scan(Vec<CorrelationToken>),
     Backlog,
@@ -273,6 +275,7 @@ impl Engine {
                 CallData::LastWrites(vec![names.target, names.candidate])
             }
             PortCall::Examine(Read::LastWrites(_, tables)) => CallData::LastWrites(tables),
+            PortCall::Examine(Read::OldTable(tables, _)) => CallData::OldTable(tables),
             PortCall::Examine(Read::Preflight(ask)) => CallData::Preflight(ask),
             PortCall::Database(ask) => CallData::Database(ask),
             PortCall::SendLocal(permits) => self.repair.call(&permits)?,

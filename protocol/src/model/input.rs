@@ -92,6 +92,9 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<PortAnswer, St
             CallData::LastWrites(names) => {
                 Answer::Creations(writes::last_writes(engine, names, found, *insert))
             }
+            CallData::OldTable(names) => {
+                Answer::OldTable(writes::last_writes(engine, names, found, *insert), Default::default())
+            }
             _ => return Err("writes without a question".into()),
         }),
         InputKey::Replicas(call, found, insert) => match &*engine.calls.get(*call) {

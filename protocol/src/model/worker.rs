@@ -119,7 +119,7 @@ pub(super) fn answer(engine: &mut Engine, state: &mut State, at: usize, input: I
 fn is_a_step(engine: &Engine, call: u32) -> bool {
     match &*engine.calls.get(call) {
         CallData::Preflight(_) | CallData::Backlog => false,
-        CallData::Activity | CallData::LastWrites(_) => engine.late_write,
+        CallData::Activity | CallData::LastWrites(_) | CallData::OldTable(_) => engine.late_write,
         _ => true,
     }
 }
@@ -130,7 +130,9 @@ fn read(engine: &Engine, state: &State, call: u32) -> Option<InputKey> {
     match &*engine.calls.get(call) {
         CallData::ReadRecord => Some(stored(state, rows(state))),
         CallData::Replicas { .. } => Some(InputKey::Replicas(call, tables(), state.insert)),
-        CallData::Activity | CallData::LastWrites(_) => Some(InputKey::Writes(call, tables(), state.insert)),
+        CallData::Activity | CallData::LastWrites(_) | CallData::OldTable(_) => {
+            Some(InputKey::Writes(call, tables(), state.insert))
+        }
         CallData::Preflight(_) => Some(InputKey::Preflight(call, tables())),
         CallData::Scan(tokens) => {
             let entries = state.queue.iter().enumerate().filter(|(_, entry)| {
@@ -203,7 +205,9 @@ fn pending(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
     match &*steps.engine.calls.get(call) {
         CallData::ReadRecord => read_stored(steps, at, busy),
         CallData::Replicas { .. } => replicas(steps, at, busy),
-        CallData::Activity | CallData::LastWrites(_) => writes::read_steps(steps, at, call),
+        CallData::Activity | CallData::LastWrites(_) | CallData::OldTable(_) => {
+            writes::read_steps(steps, at, call)
+        }
         CallData::Scan(_) => {
             steps.fair(Label("scans the queue: worker", at, 0), |e, s| read_on(e, s, at, call));
             steps.fault(config.loss, Label("cannot scan the queue: worker", at, 0), |e, s| {

@@ -74,6 +74,9 @@ pub struct Extension {
     /// Somebody has written to the old rows after the last check (G-7, T-6).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub late_writes: Option<super::LateWrites>,
+    /// The clients of which the swap has lost a queued insert (G-7).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lost_writer: Option<String>,
 }
 
 /// A table as it was admitted. While it has this version, nobody has written to it since.

@@ -45,6 +45,7 @@ pub use references::{Reference, References, Scanned};
 pub use repair::{Direction, Orderer, Repair, RepairAction, RepairStep};
 pub use retention::{Destination, Move, Retention};
 pub use set::{Commit, Membership, SetEnding, TakenRecord};
+pub(crate) use writes::LOST_WRITER_BYTES_MAX;
 pub use writes::LateWrites;
 pub(crate) use writes::{Guard, OldTable, Positions, Watch};
 

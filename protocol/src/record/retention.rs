@@ -5,7 +5,7 @@
 //! generation has. The cleanup of section G does the rest.
 
 use super::repair::is_fresh_name;
-use super::{Ending, Extension, Keeping, Record, RecordError, Retained};
+use super::{Ending, Extension, Keeping, LateWrites, Record, RecordError, Retained};
 use crate::observation::generation::GenerationIdentity;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, Names, RETIRED_INFIX};
@@ -199,9 +199,10 @@ impl Record {
     /// Of the generation that this operation leaves.
     pub(super) fn keeping(&self) -> Keeping {
         let Extension { retention, late_writes, watch, partial, .. } = &self.extension;
+        let has_late_writes = late_writes.is_some_and(|late| late != LateWrites::Lost);
         Keeping {
-            by_default: retention.by_default && late_writes.is_none(),
-            has_late_writes: late_writes.is_some(),
+            by_default: retention.by_default && !has_late_writes,
+            has_late_writes,
             positions: watch.as_ref().map(|watch| watch.old.clone()),
             replaced_by: partial.as_ref().and_then(|partial| partial.guard.as_ref()?.published),
         }

@@ -1,6 +1,9 @@
 //! C-9: how large a record may be, and how large it can become. Admission refuses a record that could outgrow its limit.
 
-use super::{Dispatch, Ending, ErrorNote, Fence, LateWrites, Payload, Recent, Record, VerdictNote, v2};
+use super::{
+    Dispatch, Ending, ErrorNote, Fence, LOST_WRITER_BYTES_MAX, LateWrites, Payload, Recent, Record,
+    VerdictNote, v2,
+};
 use crate::observation::queue::{Binding, Receipt};
 use crate::sql::quoting::literal;
 use crate::types::canonical::Digest;
@@ -78,7 +81,10 @@ fn with_full_lists(payload: &Payload, operation: Digest) -> Payload {
 
 impl Record {
     pub(super) fn with_full_lists(&self) -> Self {
-        Self { payload: with_full_lists(&self.payload, self.operation), ..self.clone() }
+        let mut full = Self { payload: with_full_lists(&self.payload, self.operation), ..self.clone() };
+        full.extension.lost_writer =
+            self.extension.watch.as_ref().map(|_| "\"".repeat(LOST_WRITER_BYTES_MAX));
+        full
     }
 
     /// C-9: the payload's size when every list is full, for admission. It may come close to `max_query_size`, so it

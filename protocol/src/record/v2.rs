@@ -96,6 +96,8 @@ pub(super) struct Stored {
     live: Option<super::Positions>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     late_writes: Option<super::LateWrites>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lost_writer: Option<String>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -216,6 +218,7 @@ impl Stored {
             watch: extension.watch,
             live: extension.live,
             late_writes: extension.late_writes,
+            lost_writer: extension.lost_writer,
             unknown: UnknownFields::new(),
         }
     }
@@ -274,6 +277,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             watch: stored.watch,
             live: stored.live,
             late_writes: stored.late_writes,
+            lost_writer: stored.lost_writer,
         };
         let payload = Payload {
             schema: stored.schema,

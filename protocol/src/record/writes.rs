@@ -16,6 +16,9 @@ use std::collections::BTreeMap;
 const SAVE_THE_ROWS: &str = "Do not publish again. If you need the late rows, pick them from the query in the Ready condition by their time or key, and insert them into the live table. Then drop the old table, which also ends the undo.";
 const REPEAT_THE_WRITE: &str =
     "Do not publish again. Find that write in system.query_log, and repeat it if you need its rows.";
+const REPEAT_THE_INSERTS: &str = "Do not publish again. Send that client's last inserts again, as far as the live table lacks their rows. With wait_for_async_insert = 1, a client gets the error and can retry.";
+/// The record has this much room for the clients whose inserts were lost.
+pub(crate) const LOST_WRITER_BYTES_MAX: usize = 96;
 
 /// How far the writes to a table had come, for each replica group that had any. Only a write raises a position.
 pub(crate) type Positions = BTreeMap<String, i64>;
@@ -39,6 +42,8 @@ pub enum LateWrites {
     Kept,
     /// One has got past the delay, and a REPLACE has erased it (T-6).
     Erased,
+    /// The server has failed a queued insert because of the swap, and its client did not wait for the result (G-7).
+    Lost,
 }
 
 /// What a publication of partitions notes about the writers that it delays (T-6).
@@ -87,12 +92,21 @@ impl Record {
                 extension.late_writes = Some(LateWrites::Kept);
                 retention.seconds.get_or_insert(RETAIN_SECONDS_DEFAULT);
             }
-            OldTable::Empty if retention.by_default => {
+            OldTable::Empty if retention.by_default && retention.restores.is_none() => {
                 (retention.seconds, retention.by_default) = (None, false);
             }
             OldTable::Empty | OldTable::Untouched => {}
         }
         record
+    }
+
+    /// The same record, if these clients have lost inserts. Late rows in the old table still keep that table.
+    pub(crate) fn having_lost(mut self, writer: Option<String>) -> Self {
+        if writer.is_some() {
+            self.extension.late_writes.get_or_insert(LateWrites::Lost);
+            self.extension.lost_writer = writer;
+        }
+        self
     }
 
     /// The positions of the live table when it was published. Later operations inherit them.
@@ -111,7 +125,16 @@ impl Record {
         let rule =
             if kept.as_ref().is_some_and(|kept| !kept.partitions.is_empty()) { Rule::T6 } else { Rule::G7 };
         let found = |message: String| rule.blocks(ErrorCode::LateWrites, message);
-        match (late, kept) {
+        let writer = self.extension.lost_writer.as_deref().filter(|_| is_own);
+        let lost = (late == LateWrites::Lost || writer.is_some()).then(|| {
+            let message = format!(
+                "the new rows are live, but the server has failed an insert of {} with wait_for_async_insert = 0, which was queued during the swap. Its rows are in no table",
+                writer.unwrap_or("a client")
+            );
+            found(message).remedied(REPEAT_THE_INSERTS)
+        });
+        let mut all = match (late, kept) {
+            (LateWrites::Lost, _) => Vec::new(),
             (LateWrites::Erased, kept) => {
                 let message = "the new rows are live, but a write got past the delay of the inserts, and was erased with the old rows";
                 let stays = kept.map(|kept| {
@@ -136,7 +159,9 @@ impl Record {
                 });
                 [told].into_iter().chain(query).map(|it| found(it).remedied(SAVE_THE_ROWS)).collect()
             }
-        }
+        };
+        all.extend(lost);
+        all
     }
 
     /// What a person runs to give up a retained table.

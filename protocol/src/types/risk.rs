@@ -25,6 +25,8 @@ pub enum Risk {
     /// A row that several plain copies of a table have counts once for each of them in the replicated table, or comes back
     /// although one of them has deleted it. Or a table becomes a MergeTree, which shows the rows that one in another partition has replaced.
     RepeatedRows,
+    /// The new table has more partitions than a rebuild can copy, so no rebuild can undo or change it.
+    ManyPartitions,
     /// A backfill gives the target's rows other values: those that a JOIN, a dictionary or the clock gives today, or those of another
     /// order of the inserts.
     RecomputedValues,

@@ -24,7 +24,7 @@ const NOTED_MAX: usize = 6;
 /// How long a server counts as new.
 const NEW_FOR_MS: u64 = 86_400_000;
 
-/// The inventories that the operator has followed, oldest first.
+/// The inventories that the operator has followed, or that a verdict has added servers to, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Followed(Vec<Noted>);
 
@@ -99,6 +99,33 @@ pub(crate) fn next_write(
     }
     followed.0.push(Noted { at_ms: now.wall_ms, inventory: inventory.clone() });
     Ok(Some(Mutation::over(noted, followed.encode())))
+}
+
+/// the write that notes the servers which a `Rebound` verdict adds to `binding`. None if it adds none, or keeps none.
+pub(crate) fn note_arrivals(
+    binding: &VersionedRow,
+    noted: Option<&VersionedRow>,
+    inventory: &Inventory,
+    now: Now,
+) -> Option<Mutation> {
+    let bound = ControlTableBinding::servers_of(&binding.row);
+    let mut stayed = inventory.clone();
+    stayed.replicas.retain(|replica| bound.contains(&replica.server_uuid));
+    if stayed.replicas.is_empty() || stayed == *inventory {
+        return None;
+    }
+    let mut followed = Followed::of(noted);
+    let is_bound = |noted: &Noted| ControlTableBinding::of(&noted.inventory).servers == bound;
+    // Under `membership: Pinned`, nothing has noted the servers before this change.
+    let before = (!followed.0.last().is_some_and(is_bound)).then_some(stayed);
+    followed.0.extend(
+        before
+            .into_iter()
+            .chain([inventory.clone()])
+            .map(|inventory| Noted { at_ms: now.wall_ms, inventory }),
+    );
+    followed.0.drain(..followed.0.len().saturating_sub(NOTED_MAX));
+    Some(Mutation::over(noted, followed.encode()))
 }
 
 /// Each shard keeps a server, which has its rows, and no server moves to another shard.

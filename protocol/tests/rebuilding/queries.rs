@@ -19,6 +19,7 @@ use publication_protocol::rebuild::comparison::criteria::LAST_HOUR;
 use publication_protocol::rebuild::comparison::division::{Border, Keys};
 use publication_protocol::rebuild::comparison::identity::Scan;
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::method::copies::Copies;
 use publication_protocol::rebuild::method::history::Loss;
 use publication_protocol::rebuild::variants::replicate::shared::{Overlap, Probe};
 use publication_protocol::record::rebuild::Sum;
@@ -206,11 +207,18 @@ impl Queries for Query<'_> {
     async fn outlook(self, _: u64) -> Answer<Outlook> {
         let partitions =
             |table: &Replica| BTreeSet::from_iter(table.parts.iter().map(|it| it.partition)).len() as u64;
-        self.run(|it| Ok(Outlook { partitions: partitions(it.both()?.old), kept_per_mille: 1_000 })).await
+        self.run(|it| {
+            Ok(Outlook { partitions: partitions(it.both()?.old), id_bytes: 1, kept_per_mille: 1_000 })
+        })
+        .await
     }
 
     async fn losses(self, _: u64, _: u64) -> Answer<Losses> {
         self.of_both(|_| Ok(Losses::default())).await
+    }
+
+    async fn newest_rows(self, _: &Copies) -> Answer<BTreeMap<u64, Sum>> {
+        panic!("the rows of these copies do not replace each other")
     }
 
     async fn overlaps(self, _: &Probe) -> Answer<BTreeMap<u64, Overlap>> {

@@ -411,3 +411,16 @@ fn drift_is_measured_against_the_last_publication_also_after_an_expiry() {
     assert_eq!(differences(&world, Some(ALIEN), ALIEN), [Difference::Changed; 2]);
     assert_eq!(differences(&world, Some(NEW), NEW), []);
 }
+
+// proves: R-7
+#[test]
+fn a_replica_that_does_not_replicate_the_published_table_is_named() {
+    let published = Published::of(&record(&retaining().0)).unwrap();
+    let apart = |first: u64, second: u64| {
+        let shard = [(build::server(1), build::fact(first, 1)), (build::server(2), build::fact(second, 2))];
+        Vec::from_iter(published.unreplicated(&shard).into_iter().map(|(server, _)| server))
+    };
+    assert_eq!(apart(ALIEN, NEW), [build::server(1)]);
+    assert_eq!(apart(NEW, ALIEN), [build::server(2)]);
+    assert_eq!(apart(ALIEN, ALIEN), []);
+}

@@ -11,6 +11,7 @@ use futures::FutureExt;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::activity::{ActivityAnswer, QueryProgress, QueuedInsert, RunningQuery};
 use publication_protocol::admission::age::{Creation, Creations};
+use publication_protocol::admission::lost_inserts::{Client, LostInserts, LostInsertsAsk};
 use publication_protocol::admission::preflight::drop_limit::{RetainedSize, RetainedSizes};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::admission::writes::{LastWrite, Numbering};
@@ -56,6 +57,8 @@ struct Writes {
     stored: BTreeMap<u64, i64>,
     mutations: BTreeMap<u64, i64>,
     empty: Vec<u64>,
+    /// The server has failed a queued insert into this table.
+    lost: Option<u64>,
 }
 
 struct Servers {
@@ -214,6 +217,15 @@ impl FakeCatalog for Servers {
         answer
     }
 
+    async fn lost_inserts(&self, ask: &LostInsertsAsk) -> LostInserts {
+        let lost = self
+            .writes()
+            .lost
+            .filter(|table| ask.old_uuids.contains(build::generation(*table).uuid.as_str()));
+        let clients = lost.map(|_| vec![Client { user: "app".into(), program: "curl".into() }]);
+        LostInserts { servers: Vec::from_iter(clients), failures: Vec::new() }
+    }
+
     async fn retained_sizes(&self, _: &str, _: &str) -> RetainedSizes {
         let size = |table: &String| RetainedSize { table: table.clone(), ..RetainedSize::default() };
         RetainedSizes {
@@ -318,6 +330,20 @@ fn a_long_insert_blocks_the_cleanup_and_every_retry_hears_of_its_rows() {
         assert_eq!(servers.refresh(table, Some(600)).end, End::Succeeded);
     }
     assert_tables(&servers.world, 25, &[OLD, 22, 23, 24]);
+    assert_eq!(code(&servers.publish(&intent, || {})), (End::Failed, Some(ErrorCode::LateWrites)));
+}
+
+// proves: G-7
+#[test]
+fn a_lost_insert_fails_the_publication_and_keeps_no_table() {
+    let servers = Servers::new();
+    servers.writes().lost = Some(OLD);
+    let intent = guarded(CANDIDATE, Some(0));
+    let failed = servers.publish(&intent, || {});
+    assert_eq!(code(&failed), (End::Failed, Some(ErrorCode::LateWrites)));
+    assert!(failed.findings[0].message.contains("user app with curl"), "{:?}", failed.findings);
+    assert_tables(&servers.world, NEW, &[]);
+    assert_eq!(servers.refresh(21, None).end, End::Succeeded);
     assert_eq!(code(&servers.publish(&intent, || {})), (End::Failed, Some(ErrorCode::LateWrites)));
 }
 

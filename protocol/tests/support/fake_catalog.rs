@@ -5,6 +5,7 @@ use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
 use publication_protocol::admission::deletions::{Deletions, DeletionsAsk};
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use publication_protocol::admission::lost_inserts::{LostInserts, LostInsertsAsk};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
 use publication_protocol::driver::ports::{Beside, FirstReads};
@@ -86,6 +87,10 @@ pub trait FakeCatalog: Sync {
         ready(Deletions::default())
     }
 
+    fn lost_inserts(&self, _: &LostInsertsAsk) -> impl Future<Output = LostInserts> + Send {
+        ready(LostInserts::default())
+    }
+
     fn queue_errors(&self, _: &TableName) -> impl Future<Output = Vec<QueueError>> + Send {
         ready(Vec::new())
     }
@@ -111,7 +116,7 @@ macro_rules! catalog_port {
     };
     ($fake:ty $(, $($parameters:tt)*)?) => {
         const _: () = {
-            use publication_protocol::admission::{activity, age, checks, deletions, distribution, preflight};
+            use publication_protocol::admission::{activity, age, checks, deletions, distribution, lost_inserts, preflight};
             use publication_protocol::authority::local;
             use publication_protocol::driver::ports;
             use publication_protocol::observation::{database, replicas, partitions, rebuild, replication_queue};
@@ -133,6 +138,7 @@ macro_rules! catalog_port {
                     retained_sizes(database: &str, target: &str) -> preflight::RetainedSizes;
                     creations(database: &str, tables: &[&str]) -> age::Creations;
                     deletions(ask: &deletions::DeletionsAsk) -> deletions::Deletions;
+                    lost_inserts(ask: &lost_inserts::LostInsertsAsk) -> lost_inserts::LostInserts;
                     queue_errors(table: &sql::parse::TableName) -> Vec<replication_queue::QueueError>;
                     snapshot(ask: &rebuild::SnapshotRequest) -> rebuild::TableSnapshot;
                     sync(asks: &[local::SyncAsk]) -> Vec<local::LocalOutcome>;

@@ -13,6 +13,7 @@ use publication_protocol::record::{Record, VersionedRow};
 use publication_protocol::sql::parse::{Ddl, Statement};
 use publication_protocol::types::identity::RootId;
 use publication_protocol::types::phase::Phase;
+use publication_protocol::verdict::follow::MEMBERSHIP_KEY;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -336,6 +337,9 @@ impl Inner {
 
     /// The history of a row.
     pub fn history(&mut self, key: &str) -> &mut Vec<VersionedRow> {
+        if key == MEMBERSHIP_KEY {
+            return self.others.entry(key.to_owned()).or_default();
+        }
         match self.others.get_mut(key) {
             _ if key == BINDING_KEY => &mut self.binding,
             Some(rows) => rows,

@@ -10,6 +10,7 @@ use crate::support::verdicts::{applied, decide, held_up, once, see, served, verd
 use crate::support::world::{Execution, Fault, ReplicaSim, World};
 use futures::executor::block_on;
 use publication_protocol::authority::control_table::ControlTableBinding;
+use publication_protocol::driver::verdict::follow::noted_arrivals;
 use publication_protocol::driver::verdict::{
     ClusterName, Outcome, Ports, look_at_cluster, pass_over_cluster,
 };
@@ -245,6 +246,17 @@ fn cluster_digest(world: &World) -> Digest {
     let w = Worker::new(world);
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
     block_on(look_at_cluster(cluster_name(), &ports)).unwrap().digest()
+}
+
+// proves: J-4, X-3
+#[test]
+fn a_server_that_a_rebound_adds_is_new() {
+    let world = World::new(3, true);
+    bound_to(&world, 2);
+    assert_eq!(pass_cluster(&world, inventory(3).digest(), cluster_digest(&world)), Outcome::Bound);
+    let noted = block_on(noted_arrivals(root(), &Worker::new(&world))).unwrap();
+    let now = world.lock().now;
+    assert_eq!([1, 2, 3].map(|number| noted.joined_ms(&server(number), now).is_some()), [false, false, true]);
 }
 
 // proves: J-4, B-5

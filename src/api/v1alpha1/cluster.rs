@@ -108,7 +108,7 @@ pub struct PublicationClusterSpec {
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub membership: Option<Membership>,
-    /// How often the operator compares the published tables with their records. It reports differences in the `Drifted` condition and changes nothing. Off by default.
+    /// How often the operator compares the published tables with their records. It reports differences in the `Drifted` condition and changes nothing. Without this field, it looks every 300 seconds only for replicas of a shard whose tables do not replicate with each other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 604_800))]
     pub drift_check_seconds: Option<i64>,
@@ -296,7 +296,7 @@ pub struct PublicationClusterStatus {
     /// Why the cluster is not ready. Absent while it is ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ClusterError>,
-    /// `Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked`, `RepointingBlocked`, `ExpiryBlocked`, `RequestsBlocked` and `RepairBlocked` appear only while true. Up to five blocked repairs also get a `RepairBlocked.<id>` each. `Drifted` needs `driftCheckSeconds`.
+    /// `Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked`, `RepointingBlocked`, `ExpiryBlocked`, `RequestsBlocked` and `RepairBlocked` appear only while true. Up to five blocked repairs also get a `RepairBlocked.<id>` each. So does `Drifted`, unless the spec has `driftCheckSeconds`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]

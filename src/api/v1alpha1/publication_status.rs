@@ -73,6 +73,9 @@ pub struct ClusterPublicationStatus {
     /// The new table: first as observed under the candidate's name, then as stored in the Keeper record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub desired: Option<GenerationStatus>,
+    /// The rows of the table or the partitions that a rollback restores, over all shards.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restored_rows: Option<i64>,
     /// The EXCHANGE or RENAME that publishes the new table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub publication: Option<StatementStatus>,

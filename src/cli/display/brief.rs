@@ -187,7 +187,8 @@ fn refusal<K: Followed>(object: &K, explained: &str) -> String {
 fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>, is_repeat: bool) -> String {
     let (view, audit) = (View::of(table), AuditView::of(table.status.as_ref()));
     let row = |name: &str, value: String| [name.to_owned(), value];
-    let mut rows = match (&audit.change, counted, table.spec.rows.exact) {
+    let restored = table.status.as_ref().and_then(|status| status.restored_rows);
+    let mut rows = match (&audit.change, counted, table.spec.rows.exact.or(restored)) {
         (Some(change), ..) => change_rows(change),
         // Only the rows were counted.
         (None, Some(counted), _) => change_rows(counted).into_iter().take(1).collect(),

@@ -107,9 +107,9 @@ async fn grants_of(connection: &Connection, cluster: &PublicationCluster, user: 
             return shown;
         }
     }
-    let following = cluster.follows_membership().then(|| grants::for_following(&user));
+    let following = grants::for_following(&user);
     let usual = grants::report(String::new(), cluster, user).statements;
-    usual.into_iter().chain(following.into_iter().flatten()).map(|grant| grant.sql).collect()
+    usual.into_iter().chain(following).map(|grant| grant.sql).collect()
 }
 
 async fn add_tables(

@@ -39,6 +39,9 @@ pub(in crate::cli) struct Args {
     /// Restore the table although it lacks the rows that were written since it was replaced.
     #[arg(long)]
     pub(super) hide_new_rows: bool,
+    /// Restore the table although it has no rows, for example because its TTL has deleted them.
+    #[arg(long)]
+    pub(super) allow_empty: bool,
     /// Give the target's Distributed tables the columns of the restored table, under your ClickHouse login.
     #[arg(long, conflicts_with = "allow_unreachable")]
     pub(super) evolve: bool,
@@ -112,6 +115,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
             note(&format!("{} {} back to {restored}.", args.verb(), table.name()));
             let mut spec = restore(submission.spec.clone(), &operation, partitions);
             spec.discard_writes |= args.hide_new_rows;
+            args.expect_rows(&mut spec);
             if args.evolve {
                 let unknown = || {
                     Stop::Refused("--evolve: the history does not list that table. Pass --live".to_owned())
@@ -239,6 +243,13 @@ impl Args {
         if self.dry_run { "It would roll" } else { "Rolling" }
     }
 
+    /// A whole table must have a row. Old partitions may be empty, because a publication can add new ones.
+    pub(super) fn expect_rows(&self, spec: &mut Spec) {
+        if !self.allow_empty && spec.partitions.is_empty() {
+            spec.rows = Some(Rows { min: Some(1), ..Rows::ANY });
+        }
+    }
+
     pub(super) fn options(&self) -> Options {
         Options {
             namespace: self.which.namespace.clone(),
@@ -254,7 +265,7 @@ impl Args {
     }
 }
 
-/// A table is restored as it is, however many rows it has.
+/// [`Args::expect_rows`] narrows its `rows`.
 pub(super) fn rollback_of(table: &Table) -> Spec {
     let Table { database, target, .. } = table.clone();
     Spec { database: Some(database), target: Some(target), rows: Some(Rows::ANY), ..Spec::default() }

@@ -33,6 +33,8 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     let run = Canonical::new("set-rollback")
         .text(&set.uid().unwrap_or_default())
         .maybe(args.invocation_id.as_deref());
+    // It may follow a rollback that was refused.
+    let run = if args.allow_empty { run.text("empty") } else { run };
     let prefix: String = name.chars().take(NAME_PREFIX_MAX).collect();
     let mut options = args.options();
     options.name = Some(format!("{}-back-{}", prefix.trim_end_matches(['-', '.']), run.digest().short()));
@@ -44,6 +46,7 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     }
     let mut tables = restoring(&set, &named::all(&client, Some(&namespace)).await?).map_err(Stop::Refused)?;
     tables.iter_mut().for_each(|table| table.discard_writes = args.hide_new_rows);
+    tables.iter_mut().for_each(|table| args.expect_rows(table));
     note(&format!("{} back the {} of set/{name}.", args.verb(), amount(tables.len(), "table")));
     let spec = Spec { tables, ..submission.spec.clone() };
     if args.dry_run {

@@ -12,6 +12,7 @@ mod deletions;
 mod distribution;
 mod first_reads;
 pub(crate) mod leftovers;
+mod lost_inserts;
 mod partitions;
 mod parts;
 mod prefixes;
@@ -37,6 +38,7 @@ use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
 use publication_protocol::admission::deletions::{Deletions, DeletionsAsk};
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use publication_protocol::admission::lost_inserts::{LostInserts, LostInsertsAsk};
 use publication_protocol::admission::preflight::drop_limit::RetainedSizes;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
@@ -293,6 +295,10 @@ impl Catalog for ReplicaCatalog {
 
     async fn deletions(&self, ask: &DeletionsAsk) -> Deletions {
         deletions::read(&self.connection, ask).await
+    }
+
+    async fn lost_inserts(&self, ask: &LostInsertsAsk) -> LostInserts {
+        lost_inserts::read(&self.connection, ask).await
     }
 
     async fn queue_errors(&self, table: &TableName) -> Vec<QueueError> {

@@ -14,6 +14,7 @@ macro_rules! short_rows {
 short_rows!(
     u64,
     (u64, u64),
+    (u64, u64, u64),
     (u64, u64, u64, u64),
     (String, u64),
     (String, u64, u64),

@@ -17,6 +17,7 @@ use publication_protocol::observation::parts::Ends;
 use publication_protocol::rebuild::chunks::chunk::{Across, ByShard, Chunk, Ranges};
 use publication_protocol::rebuild::comparison::division::{Border, Keys};
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::method::copies::Copies;
 use publication_protocol::rebuild::method::history::Loss;
 use publication_protocol::rebuild::variants::replicate::shared::{Overlap, Probe};
 use publication_protocol::record::rebuild::Sum;
@@ -175,7 +176,7 @@ impl Queries for Query<'_> {
 
     async fn outlook(self, step: u64) -> Answer<Outlook> {
         let row = self.rows(storage::outlook(self.method, step), &[]).await?.pop();
-        row.map(|(partitions, kept_per_mille)| Outlook { partitions, kept_per_mille })
+        row.map(|(partitions, id_bytes, kept_per_mille)| Outlook { partitions, id_bytes, kept_per_mille })
             .ok_or(QueryError::NoAnswer)
     }
 
@@ -191,6 +192,11 @@ impl Queries for Query<'_> {
             .into_iter()
             .map(|(partition, others)| Successor { partition, is_mixed: others > 0 })
             .collect())
+    }
+
+    async fn newest_rows(self, all: &Copies) -> Answer<BTreeMap<u64, Sum>> {
+        let found = self.rows(copies::newest_rows(self.method, all), &[]).await?;
+        Ok(found.into_iter().map(|(copy, rows, hash)| (copy, Sum { rows, hash })).collect())
     }
 
     async fn overlaps(self, probe: &Probe) -> Answer<BTreeMap<u64, Overlap>> {

@@ -1,4 +1,5 @@
-//! under `membership: Follow`, binds the control table and the unfinished operations to the replicas of today.
+//! Under `membership: Follow`, binds the control table and the unfinished operations to the replicas of today. Under any
+//! `membership`, brings the tables of new servers up to date.
 
 use super::Context;
 use super::observe::Replicas;
@@ -15,7 +16,9 @@ use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 use publication_protocol::driver::bootstrap::Progress;
 use publication_protocol::driver::ports::Catalog;
-use publication_protocol::driver::verdict::follow::{follow_cluster, follow_record, follow_target};
+use publication_protocol::driver::verdict::follow::{
+    follow_cluster, follow_record, follow_target, noted_arrivals,
+};
 use publication_protocol::driver::verdict::{Outcome, Ports, RecordName};
 use publication_protocol::observation::inventory::Replica;
 use publication_protocol::observation::unread::read_failure;
@@ -48,8 +51,8 @@ pub(super) async fn after_bootstrap(
 ) -> Following {
     let has_changed =
         finding.as_ref().is_some_and(|finding| finding.cause == Some(FindingCause::ReplicasChanged));
-    let follows = cluster.object.follows_membership() && !ctx.shared.stop.is_set();
-    let Some(root) = progress.root.filter(|_| follows && (has_changed || finding.is_none())) else {
+    let goes_on = finding.is_none() || (has_changed && cluster.object.follows_membership());
+    let Some(root) = progress.root.filter(|_| goes_on && !ctx.shared.stop.is_set()) else {
         return Following { finding, warning: None };
     };
     let connection = || Arc::clone(&replicas.connection);
@@ -93,6 +96,9 @@ impl Follower<'_> {
     }
 
     async fn bind(&self, has_changed: bool) -> Result<Followed, Finding> {
+        if !self.cluster.object.follows_membership() {
+            return noted_arrivals(self.root, self.ports.control).await;
+        }
         let Replicas { connection, inventory, .. } = self.replicas;
         let placed = if has_changed { records::placed(connection).await? } else { Vec::new() };
         let kept = placed.iter().try_for_each(|record| keeps_pins(record, inventory));
@@ -119,12 +125,17 @@ impl Follower<'_> {
         if self.ctx.remembered.get(uid).followed == Some(inventory.digest()) {
             return Ok(());
         }
-        let (listed, has_new) = (records::list(connection).await?, self.has_new_server(followed));
+        let (follows, has_new) = (self.cluster.object.follows_membership(), self.has_new_server(followed));
+        if !follows && !has_new {
+            self.ctx.remembered.update(uid, |remembered| remembered.followed = None);
+            return Ok(());
+        }
+        let listed = records::list(connection).await?;
         let keys = listed.iter().filter(|(_, row)| row.open || has_new).map(|(key, _)| key.as_str());
         let (mut behind, mut unseen) = (Vec::new(), Vec::new());
         records::read(connection, &Vec::from_iter(keys), |stored| {
             let (names, known) = (&stored.record.payload.names, &stored.record.payload.inventory);
-            if is_behind(&stored.record, inventory) {
+            if follows && is_behind(&stored.record, inventory) {
                 behind.push(self.record_name(names));
             }
             if has_new

@@ -46,7 +46,13 @@ async fn steps(object: &PublicationCluster, ctx: &Context) -> kube::Result<Actio
     let examined = Examined { observed, progress, in_use: cluster.in_use.clone(), upkeep };
     let failures = ctx.count_failures(&cluster.uid, is_unsettled);
     let status = report(&cluster, &examined, finding.as_ref(), ctx).await?;
-    Ok(requeue::after(&cluster, &status, finding.as_ref(), failures))
+    Ok(requeue::after(
+        &cluster,
+        &status,
+        finding.as_ref(),
+        failures,
+        ctx.shared.has_new_server.get(&cluster.uid),
+    ))
 }
 
 async fn report(

@@ -13,7 +13,7 @@ pub(super) const WHILE_DELETION_IS_BLOCKED: Duration = Duration::from_secs(2);
 const DELETED_BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// The longest backoff during a Keeper outage. Its end changes the status, which wakes the publications.
 const KEEPER_BACKOFF_MAX: Duration = Duration::from_secs(5);
-/// the longest backoff under `membership: Follow`. Nothing says when an installer has finished.
+/// the longest backoff under `membership: Follow`, or while a server is new. Nothing says when an installer has finished.
 const FOLLOWING_BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// How often a ready cluster is examined while its status may become outdated without an event.
 const WHILE_UNSETTLED: Duration = Duration::from_secs(30);
@@ -24,9 +24,10 @@ pub(super) fn after(
     status: &PublicationClusterStatus,
     finding: Option<&Finding>,
     failures: u32,
+    has_new_server: bool,
 ) -> Action {
     let backoff = Duration::from_millis((500_u64 << failures.min(7)).min(60_000));
-    let follows = cluster.object.follows_membership();
+    let follows = cluster.object.follows_membership() || has_new_server;
     let backoff = if follows { backoff.min(FOLLOWING_BACKOFF_MAX) } else { backoff };
     let deletion_is_blocked = cluster.in_use.blocks_deletion();
     Action::requeue(match finding {

@@ -4,6 +4,7 @@ use super::Context;
 use super::status::stuck;
 use crate::api::{ClusterPublication, ConditionType};
 use crate::kubernetes::conditions::is_true;
+use kube::ResourceExt;
 use publication_protocol::driver::bootstrap::is_keeper_outage;
 use publication_protocol::driver::diagnose::StuckCause;
 use publication_protocol::driver::{Conclusion, Report};
@@ -41,7 +42,10 @@ fn is_to_be_followed(object: &ClusterPublication, ctx: &Context, conclusion: &Co
     let is_ready = cluster.status.as_ref().is_some_and(|it| is_true(&it.conditions, ConditionType::Ready));
     let first = conclusion.report.findings.first();
     let lacks_table = first.is_some_and(|it| it.code == ErrorCode::CandidateInvalid && it.is_about(Rule::B7));
-    cluster.follows_membership() && is_ready && (conclusion.sees_change_of_cluster() || lacks_table)
+    let has_new_server = ctx.shared.has_new_server.get(&cluster.uid().unwrap_or_default());
+    (cluster.follows_membership() || has_new_server)
+        && is_ready
+        && (conclusion.sees_change_of_cluster() || lacks_table)
 }
 
 /// The pass ran into a Keeper outage, and the PublicationCluster still says Ready.

@@ -1,7 +1,10 @@
-//! Every `driftCheckSeconds`, compares the published targets with their records.
+//! Every `driftCheckSeconds`, compares the published targets with their records. Without that field, it only looks for replicas of a
+//! shard that do not replicate a target with each other.
 
 use super::manages;
-use crate::api::{CERTIFY_PREFIX, IGNORE_DRIFT_ANNOTATION, PublicationCluster, Word};
+use crate::api::{
+    CERTIFY_PREFIX, ClusterReplicaStatus, ConditionType, IGNORE_DRIFT_ANNOTATION, PublicationCluster, Word,
+};
 use crate::clickhouse::{Connection, records};
 use crate::cluster_access::credentials::connect;
 use crate::controller::agenda::Says;
@@ -16,8 +19,13 @@ use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
+/// How often a cluster without `driftCheckSeconds` is checked.
+const DEFAULT_SECONDS: i64 = 300;
+
 #[derive(Debug, Default)]
 pub(super) struct Watch {
+    /// The cluster has `driftCheckSeconds`.
+    is_full: bool,
     /// When the last check ended, by the monotonic clock.
     checked_ms: Option<u64>,
     /// By key: the version of each record that was read, and what it has published.
@@ -43,11 +51,16 @@ impl Watch {
         cluster: &PublicationCluster,
         unready: Option<Finding>,
     ) {
-        let Some(seconds) = cluster.spec.drift_check_seconds else {
-            *self = Self { says: Says::Nothing, ..Self::default() };
-            return;
-        };
-        let every_ms = u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000);
+        let seconds = cluster.spec.drift_check_seconds;
+        if seconds.is_some() != self.is_full {
+            *self = Self { is_full: seconds.is_some(), ..Self::default() };
+        }
+        let mut conditions = cluster.status.iter().flat_map(|status| &status.conditions);
+        if !self.is_full && !conditions.any(|condition| condition.type_ == ConditionType::Drifted.as_str()) {
+            // No condition may be outdated, so the first check need not add to the work of a start.
+            self.checked_ms.get_or_insert(now().boot_ms);
+        }
+        let every_ms = u64::try_from(seconds.unwrap_or(DEFAULT_SECONDS)).unwrap_or(0).saturating_mul(1_000);
         let examined =
             cluster.status.as_ref().and_then(|s| s.observed_generation) == cluster.metadata.generation;
         if !examined || self.checked_ms.is_some_and(|at| now().boot_ms - at < every_ms) {
@@ -64,6 +77,7 @@ impl Watch {
             _ if !each.is_empty() => {
                 Says::This(Some(true), Word::TablesDiffer.into(), joined(&each, "; ", Room::FULL.condition))
             }
+            _ if !self.is_full => Says::Nothing,
             Ok(()) => Says::This(
                 Some(false),
                 Word::AsPublished.into(),
@@ -94,7 +108,11 @@ impl Watch {
                     (server.clone(), tables.get(&name).cloned().unwrap_or(TableFact::Absent))
                 })
                 .collect();
-            if let Some(text) = described(cluster, published, &published.differences(&found)) {
+            let differences = match self.is_full {
+                true => published.differences(&found),
+                false => by_shard(cluster, found).flat_map(|shard| published.unreplicated(&shard)).collect(),
+            };
+            if let Some(text) = described(cluster, published, &differences) {
                 drifted.insert(key.clone(), (version, text));
             }
         }
@@ -120,6 +138,25 @@ impl Watch {
     }
 }
 
+/// Leaves out a server that the cluster's status does not list yet.
+fn by_shard(
+    cluster: &PublicationCluster,
+    found: Vec<(ServerUuid, TableFact)>,
+) -> impl Iterator<Item = Vec<(ServerUuid, TableFact)>> {
+    let mut shards: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (server, table) in found {
+        if let Some(replica) = replica_of(cluster, &server) {
+            shards.entry(replica.shard).or_default().push((server, table));
+        }
+    }
+    shards.into_values()
+}
+
+fn replica_of<'a>(cluster: &'a PublicationCluster, server: &ServerUuid) -> Option<&'a ClusterReplicaStatus> {
+    let mut replicas = cluster.status.iter().flat_map(|status| &status.replicas);
+    replicas.find(|replica| replica.server_uuid.as_deref() == Some(server.as_str()))
+}
+
 fn is_ignored(cluster: &PublicationCluster, published: &Published) -> bool {
     let name = format!("{}.{}", published.database, published.target);
     let listed = cluster.annotations().get(IGNORE_DRIFT_ANNOTATION);
@@ -137,12 +174,11 @@ fn described(
     let what = match worst {
         Difference::Missing => "is missing",
         Difference::Replaced => "is another table",
+        Difference::Unreplicated => "does not replicate with the rest of its shard",
         Difference::Altered => "has another definition",
         _ => "has changed",
     };
-    let mut replicas = cluster.status.iter().flat_map(|status| &status.replicas);
-    let replica = replicas.find(|replica| replica.server_uuid.as_deref() == Some(server.as_str()));
-    let on = replica
+    let on = replica_of(cluster, server)
         .map_or_else(|| format!("server {server}"), |replica| format!("{}:{}", replica.host, replica.port));
     let others = match differences.len() - 1 {
         0 => String::new(),

@@ -8,6 +8,7 @@ mod keeper_lost;
 pub mod membership;
 mod new_disk;
 mod other_servers;
+mod outdated;
 mod proxies;
 mod restored;
 
@@ -22,6 +23,7 @@ pub const AREA: &[&[Case]] = &[
     membership::CASES,
     new_disk::CASES,
     other_servers::CASES,
+    outdated::CASES,
     proxies::CASES,
     restored::CASES,
 ];

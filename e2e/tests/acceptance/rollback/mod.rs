@@ -1,5 +1,6 @@
 //! retained tables, their expiry, rollbacks and the drift watch. Tables are told apart by their rows.
 
+mod left;
 pub mod prune;
 mod unreachable;
 
@@ -18,7 +19,7 @@ use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, StatementKind};
 use serde_json::{Value, json};
 
-pub const AREA: &[&[Case]] = &[CASES, prune::CASES, unreachable::CASES];
+pub const AREA: &[&[Case]] = &[CASES, left::CASES, prune::CASES, unreachable::CASES];
 
 const CASES: &[Case] = &[
     case("retain_roll_back_and_forth", 2, |s| Box::pin(back_and_forth(s))).by_default(),

@@ -32,15 +32,15 @@ pub async fn kept_by_default(s: &mut Stage) -> Result<()> {
     }
     command(s, "rollback", &[], 0).await?;
     has_ids(s, "orders", "2").await?;
-    for id in [4, 5, 6] {
+    for id in [4, 5, 6, 7] {
         publish(s, &candidate(s, &format!("pub_{id}"), id).await?.with(keep(3600)), "Succeeded", "").await?;
     }
-    keeps(s, "2 3 4 5").await?;
+    keeps(s, "2 4 5 6").await?;
 
-    let seventh = candidate(s, "pub_7", 7).await?;
-    s.on_first(statement(&publish(s, &seventh, "Blocked", "TARGET_INVALID").await?, "DROP TABLE")?).await?;
-    publish(s, &Publication { name: format!("{}-again", seventh.name), ..seventh }, "Succeeded", "").await?;
-    keeps(s, "2 4 5 6").await
+    let eighth = candidate(s, "pub_8", 8).await?;
+    s.on_first(statement(&publish(s, &eighth, "Blocked", "TARGET_INVALID").await?, "DROP TABLE")?).await?;
+    publish(s, &Publication { name: format!("{}-again", eighth.name), ..eighth }, "Succeeded", "").await?;
+    keeps(s, "4 5 6 7").await
 }
 
 /// Otherwise the copies would pile up.

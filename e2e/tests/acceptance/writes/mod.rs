@@ -4,6 +4,7 @@ mod copies;
 mod deletions;
 mod judge;
 mod partitions;
+mod queued;
 mod tables;
 mod updates;
 
@@ -28,6 +29,8 @@ const CASES: &[Case] = &[
     case("races_in_a_replicated_database", 2, |s| Box::pin(judge::in_a_replicated_database(s, 4))),
     case("late_insert_at_the_swap_is_kept", 2, |s| Box::pin(tables::at_the_swap(s))).by_default(),
     case("late_insert_that_runs_on_is_awaited", ONE_SERVER, |s| Box::pin(tables::running(s))).dropping(),
+    case("queued_insert_that_is_lost_is_reported", 2, |s| Box::pin(queued::unwaited(s))),
+    case("queued_insert_whose_client_waits_is_no_loss", 2, |s| Box::pin(queued::waited(s))),
     case("late_merge_is_no_write", 2, |s| Box::pin(tables::merge_and_ttl(s))),
     case("late_merge_is_no_write_on_one_server", ONE_SERVER, |s| Box::pin(tables::merge_and_ttl(s))),
     case("late_part_stops_an_expiry", 2, |s| Box::pin(tables::before_the_expiry(s))),

@@ -12,7 +12,7 @@ use publication_e2e::proxy::{Fault, Installed, StatementKind};
 use serde_json::json;
 
 /// Applies the publication, and holds its EXCHANGE.
-async fn dispatched(s: &Stage, publication: &Publication) -> Result<Installed> {
+pub(super) async fn dispatched(s: &Stage, publication: &Publication) -> Result<Installed> {
     let held = s.env.rule(s.fault(Fault::HoldRequest, StatementKind::Exchange))?;
     s.env.publish(publication).await?;
     held.reached(1, SOON).await.map(|()| held)

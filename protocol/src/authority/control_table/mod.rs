@@ -197,6 +197,11 @@ impl ControlTableBinding {
         }
     }
 
+    /// The servers that the row binds, or none if it does not decode.
+    pub(crate) fn servers_of(row: &RawRow) -> Vec<ServerUuid> {
+        Self::decode(row).map(|found| found.servers).unwrap_or_default()
+    }
+
     /// Whether every server that the row binds is one of these.
     pub(crate) fn includes(&self, row: &RawRow) -> bool {
         Self::decode(row).is_ok_and(|found| found.servers.iter().all(|server| self.servers.contains(server)))

@@ -5,6 +5,7 @@ use crate::admission::age::Creations;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::deletions::{Deletions, DeletionsAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use crate::admission::lost_inserts::{LostInserts, LostInsertsAsk};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use crate::authority::read::AuthorityRead;
 use crate::driver::ports::{Catalog, ControlTable};
@@ -13,6 +14,7 @@ use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use crate::types::identity::Names;
+use futures_util::future::join;
 use std::collections::BTreeMap;
 
 /// One call of the port method with the same name. It changes nothing.
@@ -35,6 +37,8 @@ pub enum Read {
     Activity,
     /// [`Catalog::creations`] of these tables of a database.
     LastWrites(String, Vec<String>),
+    /// The same for these names of an old table, together with [`Catalog::lost_inserts`].
+    OldTable(Vec<String>, LostInsertsAsk),
     RetainedSizes(Names),
 }
 
@@ -51,6 +55,7 @@ pub enum Answer {
     Preflight(PreflightAnswer),
     Contents(ContentAsk, ContentAnswer),
     Creations(Creations),
+    OldTable(Creations, LostInserts),
     Deletions(Deletions),
     Snapshot(TableSnapshot),
     Activity(ActivityAnswer),
@@ -78,6 +83,12 @@ impl Read {
             Self::LastWrites(database, tables) => {
                 let tables = Vec::from_iter(tables.iter().map(String::as_str));
                 Answer::Creations(catalog.creations(&database, &tables).await)
+            }
+            Self::OldTable(tables, ask) => {
+                let tables = Vec::from_iter(tables.iter().map(String::as_str));
+                let (creations, lost) =
+                    join(catalog.creations(&ask.target.database, &tables), catalog.lost_inserts(&ask)).await;
+                Answer::OldTable(creations, lost)
             }
             Self::Deletions(ask) => Answer::Deletions(catalog.deletions(&ask).await),
             Self::Activity => Answer::Activity(catalog.activity().await),
@@ -124,7 +135,7 @@ impl Facts {
             Answer::Record(key, read) => drop(self.records.insert(key, read)),
             Answer::Partitions(partitions) => self.partitions = Some(partitions),
             Answer::Deadlines(deadlines) => self.deadlines = Some(deadlines),
-            Answer::Creations(creations) => self.creations = Some(creations),
+            Answer::Creations(creations) | Answer::OldTable(creations, _) => self.creations = Some(creations),
             Answer::Deletions(deletions) => self.deletions = Some(deletions),
             Answer::Snapshot(snapshot) => self.snapshot = Some(snapshot),
             Answer::Activity(activity) => self.activity = Some(activity),

@@ -18,8 +18,10 @@ use futures_util::FutureExt;
 use futures_util::future::join;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A writer counts for this long after its last insert.
-const WRITER_SECONDS: u64 = 3_600;
+/// A writer counts for the pause for this long after its last insert.
+pub(super) const WRITER_SECONDS: u64 = 3_600;
+/// It counts for a change of the columns for this long, which covers a weekly job.
+pub(super) const COLUMNS_SECONDS: u64 = 8 * 86_400;
 /// A row can reach the log a little after the time that it has.
 const OVERLAP_SECONDS: u64 = 5;
 /// A read that fails is tried with a quarter of the time, down to this.
@@ -36,6 +38,8 @@ pub(super) async fn flush(port: &impl QueryLog) -> Result<(), Finding> {
 #[derive(Debug, Clone, Default)]
 pub(super) struct SurveyedLogs {
     tables: Vec<TableName>,
+    /// How far back `writers` reaches.
+    reach_seconds: u64,
     /// At the last survey, some server logged no queries.
     is_off: bool,
     until_seconds: u64,
@@ -45,24 +49,24 @@ pub(super) struct SurveyedLogs {
 }
 
 impl SurveyedLogs {
-    /// The inserts of the last hour that name one of the tables, unless a server logs no queries.
+    /// The inserts of the last `reach_seconds` that name one of the tables, unless a server logs no queries.
     pub(super) async fn writers(
         &mut self,
         port: &impl QueryLog,
         tables: Vec<TableName>,
+        reach_seconds: u64,
         now_seconds: u64,
     ) -> Result<Option<Vec<Writer>>, Finding> {
         flush(port).await?;
-        let oldest = now_seconds.saturating_sub(WRITER_SECONDS);
-        if self.tables != tables {
-            *self = Self { tables, is_off: self.is_off, ..Self::default() };
+        let oldest = now_seconds.saturating_sub(reach_seconds);
+        let recent_ms = now_seconds.saturating_sub(WRITER_SECONDS) * 1_000;
+        if self.tables != tables || self.reach_seconds != reach_seconds {
+            *self = Self { tables, reach_seconds, is_off: self.is_off, ..Self::default() };
         }
         // Both reads share a request, unless the second is bound to fail.
         let (is_on, read) = match self.is_off {
-            false => {
-                join(port.logs_queries(oldest * 1_000), self.read(port, oldest, now_seconds).map(Some)).await
-            }
-            true => (port.logs_queries(oldest * 1_000).await, None),
+            false => join(port.logs_queries(recent_ms), self.read(port, oldest, now_seconds).map(Some)).await,
+            true => (port.logs_queries(recent_ms).await, None),
         };
         if !is_on? {
             *self = Self { is_off: true, ..Self::default() };
@@ -77,8 +81,9 @@ impl SurveyedLogs {
     }
 
     async fn read(&mut self, port: &impl QueryLog, oldest: u64, now_seconds: u64) -> Result<(), Finding> {
-        let (mut from, mut span) =
-            (oldest.max(self.until_seconds.saturating_sub(OVERLAP_SECONDS)), WRITER_SECONDS);
+        let mut from = oldest.max(self.until_seconds.saturating_sub(OVERLAP_SECONDS));
+        // The last hour gets a read of its own, so that earlier writers take no room in its answer.
+        let mut span = now_seconds.saturating_sub(from + WRITER_SECONDS).max(WRITER_SECONDS);
         loop {
             let until = Some(from + span).filter(|until| *until < now_seconds);
             match port.writers(&self.tables, from, until).await {

@@ -6,7 +6,7 @@ use crate::admission::inventory;
 use crate::authority::control_table::{BINDING_KEY, ControlTableBinding};
 use crate::authority::read::AuthorityRead;
 use crate::authority::{Mutation, Unverified};
-use crate::driver::ports::{Catalog, ControlTable};
+use crate::driver::ports::{Catalog, ControlTable, Environment};
 use crate::driver::{Memory, cas};
 use crate::observation::inventory::Inventory;
 use crate::observation::replicas::{ReplicasAnswer, ReplicasAsk, Scope};
@@ -16,6 +16,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{RootId, ServerUuid};
 use crate::types::rule::Rule;
+use crate::verdict::follow::{MEMBERSHIP_KEY, note_arrivals};
 use crate::verdict::{evidence, named_inventory};
 
 /// A cluster, as a Rebound without target and operation names it.
@@ -78,6 +79,7 @@ pub async fn pass_over_cluster<C, K, D, P, E>(
 where
     C: ControlTable,
     K: Catalog,
+    E: Environment,
 {
     let afresh = match look_at_cluster(name, ports).await {
         Ok(afresh) => afresh,
@@ -108,6 +110,7 @@ pub(super) async fn ensure<C, K, D, P, E>(
 ) -> Option<Outcome>
 where
     C: ControlTable,
+    E: Environment,
 {
     let wanted = ControlTableBinding::of(inventory);
     let (server, found) = match row(root, &ports.control.read_all(BINDING_KEY).await) {
@@ -125,11 +128,21 @@ where
         // A row that does not decode says nothing of the verdict.
         Err(finding) => return Some(wait(finding, memory)),
     }
-    match cas::write_row(ports.control, &server, &Mutation::over(Some(&found), wanted.encode())).await {
-        Ok(_) => None,
-        Err(Unverified::Conflict | Unverified::Unknown) => Some(wait(unconfirmed(), memory)),
-        Err(why) => Some(unwritten(why, memory)),
+    let read = ports.control.read_all(MEMBERSHIP_KEY).await;
+    let noted = match agreed_row(root, &read) {
+        Ok(noted) => noted,
+        Err(finding) => return Some(wait(finding, memory)),
+    };
+    // The binding row comes last, because afterwards nothing tells which servers are new.
+    let arrivals = note_arrivals(&found, noted, inventory, ports.environment.now());
+    for write in arrivals.into_iter().chain([Mutation::over(Some(&found), wanted.encode())]) {
+        match cas::write_row(ports.control, &server, &write).await {
+            Ok(_) => {}
+            Err(Unverified::Conflict | Unverified::Unknown) => return Some(wait(unconfirmed(), memory)),
+            Err(why) => return Some(unwritten(why, memory)),
+        }
     }
+    None
 }
 
 pub(super) fn unconfirmed() -> Finding {

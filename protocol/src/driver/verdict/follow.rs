@@ -46,6 +46,11 @@ pub async fn follow_cluster(
     Err(Some(binding::unconfirmed()))
 }
 
+/// the arrivals that verdicts have noted. It writes nothing.
+pub async fn noted_arrivals(root: RootId, control: &impl ControlTable) -> Result<Followed, Finding> {
+    Ok(Followed::of(agreed_row(root, &control.read_all(MEMBERSHIP_KEY).await)?))
+}
+
 async fn read_by_all(
     root: RootId,
     inventory: &Inventory,

@@ -13,7 +13,7 @@ use crate::sql::marks::settings;
 use crate::sql::quoting::{identifier, literal};
 
 /// The default of `finished_mutations_to_keep`.
-pub(crate) const MUTATIONS_KEPT: usize = 100;
+const MUTATIONS_KEPT: usize = 100;
 
 /// What is known about the old and the new table after the same DELETE has run on both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

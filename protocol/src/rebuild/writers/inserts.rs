@@ -163,6 +163,15 @@ pub(crate) fn unfilled(mapping: &Mapping) -> Option<String> {
     Some(format!("omits the new column {name}, which decides merges and has no DEFAULT"))
 }
 
+/// Names a column that gets another position among those that an insert without a column list fills.
+pub(super) fn moved(mapping: &Mapping) -> Option<String> {
+    let new = by_position(&mapping.new);
+    (1..).zip(by_position(&mapping.old)).find_map(|(from, Column { name, .. })| {
+        let to = new.iter().position(|column| column.name == *name)? + 1;
+        (from != to).then(|| format!("column {name} moves from position {from} to {to}"))
+    })
+}
+
 /// Reads one entry of a column list as a name. Gives `None` for `*`, `COLUMNS(…)` or a subquery.
 fn column_name(tokens: &[Token]) -> Option<String> {
     match tokens {
@@ -209,4 +218,28 @@ fn has_same_bytes(old: &str, new: &str) -> bool {
     let gains_values =
         old.starts_with("Enum") && form(old).first() == form(new).first() && type_holds(new, old);
     gains_values || form(old) == form(new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-9
+    #[test]
+    fn only_a_column_that_inserts_fill_can_move() {
+        let side = |names: &str| {
+            let column = |name: char| Column {
+                name: name.into(),
+                kind: if name.is_uppercase() { "MATERIALIZED" } else { "" }.into(),
+                ..Column::default()
+            };
+            Side { columns: names.chars().map(column).collect(), ..Side::default() }
+        };
+        for (new, moves) in
+            [("acb", true), ("ac", true), ("adbc", true), ("abcd", false), ("ab", false), ("aMbc", false)]
+        {
+            let mapping = Mapping { old: side("abc"), new: side(new), inserted: Vec::new() };
+            assert_eq!(moved(&mapping).is_some(), moves, "{new}");
+        }
+    }
 }

@@ -22,7 +22,7 @@ use crate::types::finding::Finding;
 use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::text::printable;
-use inserts::{Insert, forwarded_misfit, unfilled};
+use inserts::{Insert, forwarded_misfit, moved, unfilled};
 use query_log::Writer;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -226,12 +226,10 @@ impl<'a> Inflow<'a> {
         self.tables.iter().any(|it| it.engine.is_buffer())
     }
 
-    /// Works out what the pause and the new columns do to each client. `writers` is `None` if a server logs no queries, and `mapping`
-    /// is `None` if the new table is refused anyway.
+    /// Works out what the pause does to each client. `writers` is `None` if a server logs no queries.
     pub(crate) fn on_clients(
         &self,
         writers: Option<&[Writer]>,
-        mapping: Option<&Mapping>,
         waiting: Option<Waiting<'_>>,
     ) -> BTreeSet<Effect> {
         let workload = waiting.map(|it| it.workload);
@@ -279,13 +277,28 @@ impl<'a> Inflow<'a> {
                     ..effect(risk, &text)
                 });
             }
-            // Check only the clients' own statements: when the server flushes an asynchronous insert, it adds a column list that the
-            // client has not sent.
-            let is_direct = self.inlets.is_end(into) && !writer.query.user.is_empty();
-            let misfit = mapping.filter(|_| is_direct).and_then(|it| Insert::logged(writer).misfit(it));
-            effects.extend(misfit.map(|text| effect(Some(Risk::ChangedColumns), &text)));
         }
         effects
+    }
+
+    /// Finds the clients whose inserts would not fit the new table's columns. The inserts before `recent_ms` are called earlier ones.
+    pub(crate) fn on_columns(&self, writers: &[Writer], mapping: &Mapping, recent_ms: u64) -> Vec<Effect> {
+        let effect = |writer: &Writer| {
+            let TableName { database, table } = self.entered_directly(writer)?;
+            let misfit = Insert::logged(writer).misfit(mapping)?;
+            let when = if writer.seen.last_ms < recent_ms { ", earlier in the last 8 days" } else { "" };
+            let text = format!("{} into {database}.{table}{when}: {misfit}", writer.query.user);
+            Some(writer.effect(Some(Risk::ChangedColumns), text))
+        };
+        writers.iter().filter_map(effect).collect()
+    }
+
+    /// The target, if a client's own statement names it. When the server flushes an asynchronous insert, it adds a column list that
+    /// the client has not sent.
+    fn entered_directly(&self, writer: &Writer) -> Option<&TableName> {
+        self.inlets
+            .entered_by(&writer.query)
+            .filter(|into| self.inlets.is_end(into) && !writer.query.user.is_empty())
     }
 
     /// Finds the clients that rely on the target to drop their repeated inserts. The new table knows none of the inserts that the old
@@ -320,10 +333,7 @@ impl<'a> Inflow<'a> {
 
     /// Warns of clients that may fail on the new columns. Whether they do depends on their own code.
     pub(crate) fn doubts(&self, writers: &[Writer], mapping: &Mapping) -> BTreeSet<String> {
-        let is_direct = |it: &&Writer| {
-            !it.query.user.is_empty()
-                && self.inlets.entered_by(&it.query).is_some_and(|into| self.inlets.is_end(into))
-        };
+        let is_direct = |writer: &&Writer| self.entered_directly(writer).is_some();
         let warning = |it: &Writer| Some(format!("{} {}", it.name(), Insert::logged(it).doubt(mapping)?));
         writers.iter().filter(is_direct).filter_map(warning).collect()
     }
@@ -420,10 +430,16 @@ fn on_table(table: &Table, risk: Option<Risk>, text: &str) -> Effect {
     Effect { risk, text, ..Effect::default() }
 }
 
-/// A new column that decides merges and has no default harms every client, also one that the query log does not show.
-pub(crate) fn on_unseen_clients(mapping: &Mapping) -> Option<Effect> {
-    let text = format!("any client: an update can miss its row if it {}", unfilled(mapping)?);
-    Some(Effect { risk: Some(Risk::ChangedColumns), text, ..Effect::default() })
+/// Finds the changes of the columns that would make a client store wrong rows without an error. They count also if the query log
+/// shows no such client.
+pub(crate) fn on_unseen_clients(mapping: &Mapping) -> impl Iterator<Item = Effect> {
+    let misses = unfilled(mapping).map(|why| format!("an update can miss its row if it {why}"));
+    let shifts = moved(mapping).map(|why| format!("values by position reach other columns, because {why}"));
+    misses.into_iter().chain(shifts).map(|harm| Effect {
+        risk: Some(Risk::ChangedColumns),
+        text: format!("any client: {harm}"),
+        ..Effect::default()
+    })
 }
 
 /// Says what the pause of inserts means for a refreshable view. `leaves_time` is true if a pause fits between two of its refreshes.
@@ -478,7 +494,7 @@ mod tests {
         let (target, snapshot) =
             (TableName { database: "d".into(), table: "t".into() }, TableSnapshot::default());
         let inflow = Inflow::new(Inlets::of(target, []), &snapshot, false);
-        lines(inflow.on_clients(Some(writers), None, Some(Waiting { workload: "w", slots })))
+        lines(inflow.on_clients(Some(writers), Some(Waiting { workload: "w", slots })))
     }
 
     // proves: Y-17

@@ -7,6 +7,7 @@ use crate::clickhouse::sql::preflight::uses_tables;
 use crate::clickhouse::sql::{Inner, OWN_DATABASES, Sql, has_engine, identifier, literal};
 use publication_protocol::rebuild::candidate::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::method::copies::Copies;
 use publication_protocol::rebuild::variants::replicate::shared::{Probe, RUN_ROWS, Sameness};
 
 /// The fields of a `Seat`, the macros, the deduplication window of a plain table, the tables that can show another table, and the fields of a `Mirror`.
@@ -94,5 +95,16 @@ pub(in crate::clickhouse) fn overlaps(
          FROM (SELECT groupArray(__our_copy) AS __our_copies, groupArray(__our_count) AS __our_counts FROM ({of_each_copy}) GROUP BY __our_row, __our_totals, {}) \
          ARRAY JOIN __our_copies AS __our_on, __our_counts AS __our_own GROUP BY __our_on",
         shard_of(all, "__our_copy")
+    ))
+}
+
+/// Gives the `_shard_num` of each copy, and the fields of the `Sum` of its keys and versions. FINAL merges each partition by itself.
+pub(in crate::clickhouse) fn newest_rows(method: &Method, all: &Copies) -> Sql {
+    let table = &method.mapping.old;
+    let elements = Vec::from_iter(method.criteria.identity.old.iter().chain(table.version()).cloned());
+    Sql(format!(
+        "SELECT toUInt64(_shard_num) AS __our_copy, count(), sum(cityHash64({})) FROM {} FINAL GROUP BY __our_copy",
+        key_values(method, &elements),
+        on_every_replica(all, &table.name)
     ))
 }

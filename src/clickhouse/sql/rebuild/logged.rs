@@ -1,9 +1,10 @@
-//! Builds the SQL that reads the servers' logs (X-6, Y-8, Y-9, Y-12).
+//! Builds the SQL that reads the servers' logs (G-7, X-6, Y-8, Y-9, Y-12).
 
 use super::pieces::{among, policies};
 use crate::clickhouse::sql::activity::{HEAD, called};
-use crate::clickhouse::sql::{Inner, Sql, literal, preflight};
+use crate::clickhouse::sql::{Inner, Sql, literal, literals, preflight};
 use publication_protocol::admission::deletions::DeletionsAsk;
+use publication_protocol::admission::lost_inserts::LostInsertsAsk;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::server_error::{
@@ -12,6 +13,9 @@ use publication_protocol::types::server_error::{
 };
 
 pub(in crate::clickhouse) const IGNORES_VIEW_ERRORS: &str = "materialized_views_ignore_errors";
+
+/// The name that the client of a logged query gives itself.
+const CLIENT: &str = "toValidUTF8(substring(trimBoth(extract(if(interface = 1, client_name, http_user_agent), '^[^(]*')), 1, 200))";
 
 /// A logged statement that changes one of those policies, or takes a role away while they exist. A role that applies only for a while, or
 /// is missing for a while, needs such a statement (Y-12).
@@ -100,6 +104,46 @@ pub(in crate::clickhouse) fn deletions(ask: &DeletionsAsk) -> [Inner; 2] {
              AND ({of_target} OR error = 0 AND event_type = 'NewPart' AND query_id IN (SELECT query_id FROM {alters})) \
              UNION ALL SELECT arrayJoin(extractAll(query, {replaced})), 'NewPart', query_start_time_microseconds, 1, {is_later} FROM {alters}) \
              GROUP BY id"
+        ),
+    ]
+    .map(Inner)
+}
+
+/// Whether this text of an error names the old table.
+fn names_old_table(text: &str, ask: &LostInsertsAsk) -> String {
+    format!("multiSearchAny({text}, [{}])", literals(ask.old_uuids.iter().map(String::as_str)))
+}
+
+/// G-7: one row. It says whether the server may have failed a query with error 741 since the swap, and whether the last such error
+/// names the old table. A restart empties `system.errors`.
+pub(in crate::clickhouse) fn uuid_mismatches(ask: &LostInsertsAsk) -> Inner {
+    Inner(format!(
+        "SELECT toBool(count() > 0 OR uptime() <= {age}), toBool(countIf({}) > 0) FROM system.errors \
+         WHERE code = {TABLE_UUID_MISMATCH} AND NOT remote AND last_error_time >= now() - {age}",
+        names_old_table("last_error_message", ask),
+        age = ask.age_seconds,
+    ))
+}
+
+/// G-7: one row that says whether the log has such an error for the old table, and whether no client got it. Then the fields of each
+/// `Client` that has not waited for an insert into the target, because a flush names none. An insert is seldom queued for an hour.
+pub(in crate::clickhouse) fn lost_inserts(ask: &LostInsertsAsk) -> [Inner; 2] {
+    let last = |seconds: u64| {
+        format!("event_date >= toDate(now() - {seconds}) - 1 AND event_time >= now() - {seconds}")
+    };
+    let unwaited = off("wait_for_async_insert");
+    [
+        format!(
+            "SELECT toBool(count() > 0), toBool(countIf(query_kind = 'AsyncInsertFlush' AND {unwaited}) > 0) FROM system.query_log \
+             WHERE {} AND exception_code = {TABLE_UUID_MISMATCH} AND {}",
+            last(ask.age_seconds),
+            names_old_table("exception", ask),
+        ),
+        format!(
+            "SELECT who, client FROM (SELECT DISTINCT toValidUTF8(user) AS who, {CLIENT} AS client FROM system.query_log \
+             WHERE {} AND query_kind = 'Insert' AND {unwaited} AND arrayExists(name -> replaceAll(name, '`', '') = {}, tables) LIMIT 8)",
+            last(ask.age_seconds + 3_600),
+            literal(&format!("{}.{}", ask.target.database, ask.target.table)),
         ),
     ]
     .map(Inner)
@@ -210,7 +254,7 @@ pub(in crate::clickhouse) fn writers(
          toUInt8(Settings['workload_admission_timeout_ms'] NOT IN ('', '0')) AS times_out, \
          arrayMin(arrayFilter(it -> it > 0, [toUInt64OrZero(Settings['max_concurrent_queries_for_user']), \
          toUInt64OrZero(Settings['max_concurrent_queries_for_all_users'])])) AS queries_max, \
-         toValidUTF8(substring(trimBoth(extract(if(interface = 1, client_name, http_user_agent), '^[^(]*')), 1, 200)) AS client, \
+         {CLIENT} AS client, \
          toUInt8(interface = 1 AND client_name != 'ClickHouse client') AS is_driver, \
          toUInt8(ProfileEvents['DuplicatedInsertedBlocks'] + ProfileEvents['DuplicatedAsyncInserts'] > 0) AS was_repeat, \
          toUInt8({asks}) AS asks, toUInt8({in_views}) AS in_views, \

@@ -79,11 +79,17 @@ pub(in crate::clickhouse) fn move_partition(name: &TableName, partition: &str, v
 
 /// Gives the fields of an `Outlook`.
 pub(in crate::clickhouse) fn outlook(method: &Method, step: u64) -> Sql {
-    let key = [method.new_partition_key(), vec!["0".to_owned()]].concat().join(", ");
+    let elements = method.new_partition_key();
+    let id = match Vec::from_iter(elements.iter().map(|element| format!("max({element})"))).join(", ") {
+        last if last.is_empty() => "'all'".to_owned(),
+        last => format!("ifNull(partitionId({last}), '')"),
+    };
+    let key = [elements, vec!["0".to_owned()]].concat().join(", ");
     Sql(format!(
-        "SELECT __our_partitions, toUInt64(least(1000, ifNull(intDivOrZero(1000 * {step} * __our_count, \
+        "SELECT __our_partitions, __our_id_bytes, toUInt64(least(1000, ifNull(intDivOrZero(1000 * {step} * __our_count, \
          (SELECT sum(total_rows) FROM system.tables WHERE {})), 1000))) AS __our_kept \
-         FROM (SELECT toUInt64(uniq(tuple(tuple({key})))) AS __our_partitions, count() AS __our_count FROM {})",
+         FROM (SELECT toUInt64(uniq(tuple(tuple({key})))) AS __our_partitions, CAST(length({id}), 'UInt64') AS __our_id_bytes, \
+         count() AS __our_count FROM {})",
         among("name", std::slice::from_ref(&method.mapping.old.name)),
         sample(method, step, is_copied(method), "")
     ))

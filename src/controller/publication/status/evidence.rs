@@ -31,6 +31,7 @@ pub(crate) fn of_stored(new: &mut ClusterPublicationStatus, stored: &StoredRecor
     new.inventory_digest = Some(record.cluster().digest().to_string());
     new.predecessor = payload.predecessor.as_ref().map(generation);
     new.desired = Some(generation(&payload.desired));
+    new.restored_rows = record.extension.retention.restores.and(i64::try_from(payload.row_count).ok());
     let publication = payload.dispatches.first();
     new.publication = publication.and_then(|d| statement(d, report));
     new.dispatch_time = publication.map(|d| time(d.at_ms));

@@ -188,7 +188,8 @@ async fn there_and_back(s: &mut Stage) -> Result<()> {
     ];
     let swapped = "CREATE TABLE t (user_id UInt32, id UInt64, at DateTime, `it's` String) ENGINE = MergeTree ORDER BY at";
     let swapped = s.env.work.write("swapped.sql", swapped)?.display().to_string();
-    let order: (&[&str], _) = (&["--definition", &swapped], "another order: user_id, id, at");
+    let order: (&[&str], _) =
+        (&["--definition", &swapped, "--accept", "ChangedColumns"], "another order: user_id, id, at");
     for (args, words) in bad.into_iter().chain([order]) {
         author.rebuild(s, &[&cluster, args].concat(), 1, words).await?;
     }

@@ -30,9 +30,8 @@ pub async fn database(s: &mut Stage) -> Result<()> {
     s.on_first("CREATE VIEW {db}.report AS SELECT count() FROM {db}.spans").await?;
     for member in 0..2 {
         s.on_member(member, &format!("INSERT INTO {{db}}.spans VALUES ({member})")).await?;
-        for table in ["users", "totals"] {
-            s.on_member(member, &format!("INSERT INTO {{db}}.{table} VALUES (1, {})", member + 1)).await?;
-        }
+        s.on_member(member, "INSERT INTO {db}.users VALUES (1, 2)").await?;
+        s.on_member(member, &format!("INSERT INTO {{db}}.totals VALUES (1, {})", member + 1)).await?;
     }
     let said = doctor(s).await?;
     expect(&said, &["separate copy", ".spans"].map(|it| said.contains(it)), &[true; 2])?;

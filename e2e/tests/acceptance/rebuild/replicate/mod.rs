@@ -54,6 +54,7 @@ pub const CASES: &[Case] = &[
     case("replicate_keys_that_shards_share", UNEVEN, |s| Box::pin(shared::on_other_shards(s))),
     case("replicate_a_server_that_becomes_a_cluster", 2, |s| Box::pin(shared::with_an_empty_copy(s))),
     case("replicate_rows_deleted_since_a_backup", 2, |s| Box::pin(united::deleted_rows(s))),
+    case("replicate_rows_of_a_dropped_partition", 2, |s| Box::pin(united::dropped_partition(s))),
     case("replicate_rows_that_are_all_key", 2, |s| Box::pin(united::only_keys(s))),
     case("replicate_rows_with_a_time_of_arrival", 2, |s| Box::pin(united::stamped_versions(s))),
     case("replicate_rows_of_different_days", 2, |s| Box::pin(united::stamped_days(s))),

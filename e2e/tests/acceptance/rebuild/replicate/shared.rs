@@ -93,7 +93,13 @@ pub async fn merged_rows(s: &mut Stage) -> Result<()> {
         .await?;
     s.on_member(1, "INSERT INTO {db}.profiles VALUES (1, 2, 'older'), (2, 3, 'newest'), (3, 2, 'another')")
         .await?;
-    let said = s.replicate_says("profiles", 1, &["different rows with the same key and version"]).await?;
+    let said = s
+        .replicate_says(
+            "profiles --accept RepeatedRows",
+            1,
+            &["different rows with the same key and version"],
+        )
+        .await?;
     let listing =
         said.split("This lists the keys: ").nth(1).and_then(|it| it.rsplit_once(" (ROW_COUNT")).unwrap().0;
     expect(listing, &s.on_first(listing).await?.starts_with("(3)"), &true)?;

@@ -27,7 +27,7 @@ pub async fn deleted_rows(s: &mut Stage) -> Result<()> {
         s.on_first(&rows(table, 1)).await?;
         restore_on_second(s, table).await?;
     }
-    let words = ["has had a DELETE", "DELETE on the other copies", "DROP PARTITION ALL"];
+    let words = ["share keys and are not equal", "DELETE on the other copies", "DROP PARTITION ALL"];
 
     let delete = "DELETE FROM {db}.masked WHERE customer = 7";
     s.on_first(delete).await?;
@@ -50,6 +50,27 @@ pub async fn deleted_rows(s: &mut Stage) -> Result<()> {
     s.everywhere_gives("SELECT count() FROM {db}.intact FINAL", "1000").await
 }
 
+/// A DROP PARTITION leaves no trace, so only the rows of the copies tell.
+// proves: Y-21
+pub async fn dropped_partition(s: &mut Stage) -> Result<()> {
+    const ORDERS: &str = "(id UInt64, customer UInt64, version UInt64) ENGINE = ReplacingMergeTree(version) PARTITION BY customer ORDER BY id";
+    s.allow_replicate().await?;
+    s.create("TABLE", "orders", ORDERS).await?;
+    s.on_both("INSERT INTO {db}.orders SELECT number, number % 3, 1 FROM numbers(900)").await?;
+    s.on_first("ALTER TABLE {db}.orders DROP PARTITION 2").await?;
+    s.replicate_says("orders", 1, &["share keys and are not equal", "--accept RepeatedRows"]).await?;
+
+    // The sample finds every key on both copies, but only one has the newer version of a row.
+    s.on_member(1, "ALTER TABLE {db}.orders DROP PARTITION 2").await?;
+    s.on_member(1, "INSERT INTO {db}.orders VALUES (0, 0, 2)").await?;
+    s.replicate_says("orders", 1, &["share keys and are not equal"]).await?;
+
+    s.on_first("INSERT INTO {db}.orders VALUES (0, 0, 2)").await?;
+    s.on_first("OPTIMIZE TABLE {db}.orders FINAL").await?;
+    s.replicate_says("orders", 0, &[]).await?;
+    s.everywhere_gives("SELECT count(), countIf(customer = 2) FROM {db}.orders FINAL", "600\t0").await
+}
+
 // proves: Y-21
 pub async fn only_keys(s: &mut Stage) -> Result<()> {
     s.allow_replicate().await?;
@@ -60,7 +81,7 @@ pub async fn only_keys(s: &mut Stage) -> Result<()> {
         let rows = format!("SELECT toString(number), number % 2 FROM numbers({first}, 100)");
         s.on_member(member, &format!("INSERT INTO {{db}}.tags {rows}")).await?;
     }
-    s.replicate_says("tags", 0, &[]).await?;
+    s.replicate_says("tags --accept RepeatedRows", 0, &[]).await?;
     s.everywhere_gives("SELECT count(), sum(toUInt64(name)) FROM {db}.tags FINAL", "150\t11175").await?;
 
     // Rows with the same key can differ in a column of which the key has only a function.
@@ -83,7 +104,12 @@ pub async fn stamped_versions(s: &mut Stage) -> Result<()> {
         .await?;
     }
     s.on_first("INSERT INTO {db}.users (id, version, note) VALUES (1, 2, 'b')").await?;
-    s.replicate_says("users", 0, &["any one stays", "Not compared: the values of arrived"]).await?;
+    s.replicate_says(
+        "users --accept RepeatedRows",
+        0,
+        &["any one stays", "Not compared: the values of arrived"],
+    )
+    .await?;
     let read = "SELECT count(), countIf(note = 'b'), countIf(arrived > now() - 3600) FROM {db}.users FINAL";
     s.everywhere_gives(read, "100\t1\t100").await?;
 
@@ -135,8 +161,8 @@ pub async fn shrinking(s: &mut Stage) -> Result<()> {
         s.on_member(1, &format!("INSERT INTO {{db}}.{table} SELECT number FROM numbers({first}, 200)"))
             .await?;
     }
-    for (table, rows) in [("log", "300"), ("keys", "200")] {
-        s.replicate_says(&format!("{table} --max-shrink-percent 0"), 0, &[]).await?;
+    for (table, accept, rows) in [("log", "", "300"), ("keys", " --accept RepeatedRows", "200")] {
+        s.replicate_says(&format!("{table}{accept} --max-shrink-percent 0"), 0, &[]).await?;
         let merged = if table == "keys" { "FINAL" } else { "" };
         s.everywhere_gives(&format!("SELECT count() FROM {{db}}.{table} {merged}"), rows).await?;
     }

@@ -12,6 +12,7 @@ pub(super) mod upkeep;
 use super::{BACKOFF_DOUBLINGS_MAX, End, Held, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick};
 use crate::admission::checks::Audit;
 use crate::admission::preflight::PreflightAsk;
+use crate::admission::retention::is_emptied;
 use crate::driver::examination::{Answer, Examination, Examined, Facts, Purpose, Read, Topic, admission};
 use crate::driver::ports::Beside;
 use crate::driver::publication::in_set::guest;
@@ -96,6 +97,7 @@ impl Admitting {
             (Topic::Tables, _) if found.holders.replicas.is_empty() => {
                 FirstLook::before_ending(pass, findings)
             }
+            (Topic::Tables, _) if findings.iter().any(is_emptied) => Then::fail(findings),
             (Topic::Placement | Topic::Tables | Topic::Age, _) => Confirming::before_ending(findings),
             (Topic::Checks, _) if found.audit.is_some() => wait_for_checks(pass, &found, findings, tick),
             (Topic::Rebuild, _) if findings.iter().all(|it| it.severity == Severity::Wait) => {

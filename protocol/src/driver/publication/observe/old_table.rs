@@ -4,6 +4,7 @@
 
 use crate::admission::activity::{ActivityAnswer, Drain, Write, Writer, under_way};
 use crate::admission::age::Creations;
+use crate::admission::lost_inserts::{LostInserts, LostInsertsAsk};
 use crate::admission::writes::look_into;
 use crate::driver::examination::{Answer, Read};
 use crate::driver::publication::dispatch::queue_check::QueueCheck;
@@ -85,7 +86,7 @@ impl Looking {
     pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         let then = match reply {
             PortAnswer::Examined(Answer::Activity(activity)) => self.await_writers(pass, &activity, tick),
-            PortAnswer::Examined(Answer::Creations(answer)) => self.decide(pass, &answer, tick),
+            PortAnswer::Examined(Answer::OldTable(answer, lost)) => self.decide(pass, &answer, &lost, tick),
             _ => Ok(Then::halt()),
         };
         then.unwrap_or_else(Then::from)
@@ -107,7 +108,10 @@ impl Looking {
             Ok(false) => Ok(self.asks(Read::Activity)),
             Ok(true) => {
                 let tables = BTreeSet::from_iter(retired_names(&self.evidence).cloned());
-                let read = Read::LastWrites(names.database.clone(), tables.into_iter().collect());
+                let read = Read::OldTable(
+                    tables.into_iter().collect(),
+                    LostInsertsAsk::of(record, tick.now.wall_ms),
+                );
                 Ok(self.asks(read))
             }
             Err(writer) => {
@@ -127,7 +131,13 @@ impl Looking {
     }
 
     /// The same write stores what the look has found, and takes the step that follows from it.
-    fn decide(self, pass: &mut Pass, answer: &Creations, tick: &Tick) -> Result<Then, Finding> {
+    fn decide(
+        self,
+        pass: &mut Pass,
+        answer: &Creations,
+        lost: &LostInserts,
+        tick: &Tick,
+    ) -> Result<Then, Finding> {
         let Self { stored, evidence, allowance } = self;
         read_failures(&answer.failures).map_or(Ok(()), Err)?;
         let Some(watch) = stored.record.extension.watch.as_deref() else { return Ok(Then::halt()) };
@@ -136,6 +146,7 @@ impl Looking {
             return Err(Rule::G7.waits(ErrorCode::CleanupBlocked, message));
         }
         let record = stored.record.having_found(look_into(&watch.old, answer));
+        let record = record.having_lost(lost.writer()?);
         Ok(match strategy::step(&record, &evidence, allowance, tick.now, &tick.random).decision {
             Decision::Store(next) => Then::write(&stored, *next, After::Stored),
             Decision::Dispatch(next) => QueueCheck::before_cleanup(pass, stored, *next, tick),

@@ -130,7 +130,7 @@ impl Scanner {
 }
 
 /// Notes whether a union copies rows without comparing them with the other copies. Returns true if it needs that comparison and has
-/// not made it for all rows: at its start, and after a risk was taken back or a copy has had a DELETE (Y-21).
+/// not made it for all rows: at its start, and after a risk was taken back or equal copies have come to differ (Y-21).
 fn follow_the_copies(record: &mut Rebuild, method: &Method) -> bool {
     let Input::Copies(copies) = &method.input else { return false };
     if method.scans.iter().any(|it| matches!(it, Scan::Shared { .. } | Scan::Joined { .. })) {

@@ -6,6 +6,7 @@ use crate::rebuild::chunks::chunk::{Across, ByShard, Chunk, Ranges};
 use crate::rebuild::comparison::division::Border;
 use crate::rebuild::comparison::division::Keys;
 use crate::rebuild::comparison::identity::Scan;
+use crate::rebuild::method::copies::Copies;
 use crate::rebuild::method::history::Loss;
 use crate::rebuild::method::lookup::Lookup;
 use crate::rebuild::variants::replicate::shared::Overlap;
@@ -62,6 +63,8 @@ pub trait Queries: Copy + Send {
     fn successors(self, of: &Partitions, step: u64) -> impl Reply<Vec<Successor>, QueryError>;
     /// What a sample shows of each copy, by its `_shard_num` (Y-21).
     fn overlaps(self, probe: &Probe) -> impl Reply<BTreeMap<u64, Overlap>, QueryError>;
+    /// The sum over the keys and versions that merges would leave of each copy, by its `_shard_num` (Y-21).
+    fn newest_rows(self, copies: &Copies) -> impl Reply<BTreeMap<u64, Sum>, QueryError>;
 }
 
 /// What a statement may use.
@@ -170,6 +173,8 @@ pub struct LostHistory {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Outlook {
     pub partitions: u64,
+    /// The length of the last one's id.
+    pub id_bytes: u64,
     /// So many of a thousand rows are copied.
     pub kept_per_mille: u64,
 }

@@ -241,9 +241,10 @@ pub(super) async fn survey(
     }
     // These come first, because the status has room for only some warnings.
     view.warnings.splice(..0, sample.iter().flat_map(|it| it.losses.warnings(size.rows)));
-    outlook::show(view, &method, *sample, &storage, copiers.len());
+    outlook::show(view, &method, *sample, &storage);
 
     refusals.extend(check_partitions(&sources, flow.links_groups()).err());
+    refusals.extend(outlook::check_undo(request, &method, *sample, &copiers).err());
     refusals.extend(check_servers(&described, &storage).err());
     refusals.extend(servers::check_alike(&pairs, &described.settings, &method).err());
     refusals.extend(servers::check_all_fetches(&pairs, &storage).err());
@@ -342,11 +343,16 @@ async fn describe(
     scene.port.describe(&scene.request.names, &others).await
 }
 
+/// How many partitions the record can follow over all shards, if their ids are this long.
+fn partitions_max(id_bytes: usize) -> usize {
+    PARTITIONS_MAX.min(PARTITIONS_BYTES_MAX / (2 * id_bytes + PARTITION_BYTES))
+}
+
 /// The limit is lower if the groups are linked, because their record has each watermark twice.
 fn check_partitions(sources: &[Parts], links_groups: bool) -> Result<(), Finding> {
     let ids = Vec::from_iter(sources.iter().flat_map(|it| it.partitions().into_keys()));
     let longest = ids.iter().map(|it| it.len()).max().unwrap_or(0);
-    let limit = PARTITIONS_MAX.min(PARTITIONS_BYTES_MAX / (2 * longest + PARTITION_BYTES));
+    let limit = partitions_max(longest);
     let (partitions, limit) = (ids.len(), if links_groups { limit / 2 } else { limit });
     if partitions <= limit {
         return Ok(());

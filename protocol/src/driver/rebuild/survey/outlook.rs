@@ -1,6 +1,7 @@
-//! Tells the user how many partitions the new table will have, and whether it will fit. None of this refuses a rebuild (Y-19).
+//! Tells the user how many partitions the new table will have, and whether it will fit. It refuses only more partitions than an undo
+//! could copy (Y-19).
 
-use super::PARTITIONS_MAX;
+use super::partitions_max;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Losses, Queries, Rows};
 use crate::driver::rebuild::reader::Reader;
@@ -11,7 +12,11 @@ use crate::observation::rebuild::Both;
 use crate::rebuild::chunks::chunk::scaled;
 use crate::rebuild::method::Method;
 use crate::rebuild::space::storage::{Forecast, MEASURED_BYTES_MIN, Storage};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
+use crate::types::risk::Risk;
+use crate::types::rule::Rule;
 use crate::types::server_error::QueryError;
 use std::collections::BTreeMap;
 
@@ -19,11 +24,14 @@ use std::collections::BTreeMap;
 const SAMPLE_ROWS: u64 = 16 << 20;
 /// More partitions than these slow down inserts, queries and the start of a server.
 const MANY_PARTITIONS: u64 = 1_000;
+const CHECK_THE_KEY: &str = "check that PARTITION BY lacks no function such as toYYYYMM";
 
 /// What a sample of the largest shard shows. One process takes it once.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sample {
     partitions: Both<u64>,
+    /// The length of a new partition's id, if the partition key changes.
+    id_bytes: u64,
     /// So many of a thousand rows match the filter.
     kept_per_mille: u64,
     /// Some cold rows share their new partition with hot ones.
@@ -43,6 +51,7 @@ impl Sample {
         let step = tables.old.parts.rows().div_ceil(request.threshold(SAMPLE_ROWS)).max(1);
         let mut sample = Self {
             partitions: Both { old, new: old },
+            id_bytes: 0,
             kept_per_mille: 1_000,
             mixes_tiers: false,
             losses: Losses::sample(&reader, step).await?,
@@ -50,6 +59,7 @@ impl Sample {
         if !method.keeps_partitions() || method.filter.is_some() {
             let found = reader.ask().outlook(step).await?;
             (sample.partitions.new, sample.kept_per_mille) = (found.partitions, found.kept_per_mille);
+            sample.id_bytes = found.id_bytes;
         }
         let Some(storage) = storage else { return Ok(sample) };
         for volume in storage.volumes.iter().skip(1) {
@@ -65,19 +75,36 @@ impl Sample {
         scaled(self.kept_per_mille, self.partitions.old, self.partitions.new)
     }
 
-    fn warning(self, groups: usize) -> Option<String> {
+    fn warning(self) -> Option<String> {
         let Both { old, new } = self.partitions;
-        let why = if new > old && new * groups as u64 > PARTITIONS_MAX as u64 {
-            "too many for --undo or another rebuild"
-        } else if new > MANY_PARTITIONS && new >= 10 * old {
-            "enough to slow down inserts and queries"
-        } else {
-            return None;
-        };
-        Some(format!(
-            "the new table will have about {new} partitions in place of {old}, which is {why}; check that PARTITION BY lacks no function such as toYYYYMM"
+        (new > MANY_PARTITIONS && new >= 10 * old).then(|| format!(
+            "the new table will have about {new} partitions in place of {old}, which is enough to slow down inserts and queries; {CHECK_THE_KEY}"
         ))
     }
+}
+
+/// Fails if no later rebuild could follow the new table's partitions. The sample can miss some, so those that are copied count too.
+pub(super) fn check_undo(
+    request: &Request,
+    method: &Method,
+    sample: Option<Sample>,
+    copiers: &[Pair<'_>],
+) -> Result<(), Finding> {
+    if request.accepted.contains(&Risk::ManyPartitions) || method.runs_views() || method.keeps_partitions() {
+        return Ok(());
+    }
+    let (sampled, id_bytes) = sample.map_or((0, 0), |sample| (sample.partitions.new, sample.id_bytes));
+    let copied =
+        Vec::from_iter(copiers.iter().flat_map(|pair| pair.tables.new.parts.partitions().into_keys()));
+    let partitions = copied.len().max(sampled as usize * copiers.len());
+    let limit = partitions_max(copied.iter().map(|id| id.len()).fold(id_bytes as usize, usize::max));
+    if partitions <= limit {
+        return Ok(());
+    }
+    let message = format!(
+        "candidate: it will have about {partitions} partitions over all shards, and --undo or another rebuild can copy only {limit}; {CHECK_THE_KEY}, or add ManyPartitions to spec.accept"
+    );
+    Err(Rule::Y19.blocks(ErrorCode::UnsupportedTopology, message).unless_accepted(Risk::ManyPartitions))
 }
 
 /// Gives the view its partitions and volumes, and the warnings about them.
@@ -86,11 +113,10 @@ pub(super) fn show(
     method: &Method,
     sample: Option<Sample>,
     servers: &BTreeMap<ServerUuid, Storage>,
-    groups: usize,
 ) {
     // A backfill may add any number of partitions.
     view.partitions = sample.filter(|_| !method.runs_views()).map(|it| it.partitions);
-    view.warnings.extend(sample.and_then(|it| it.warning(groups)));
+    view.warnings.extend(sample.and_then(Sample::warning));
     let mixes_tiers = sample.is_none_or(|it| it.mixes_tiers);
     view.warnings.extend(servers.values().find_map(|it| it.tier_warning(&method.mapping, mixes_tiers)));
 

@@ -4,7 +4,7 @@ use super::scene::Scene;
 use crate::admission::activity::Inlets;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Process, ReadPorts, Tables};
-use crate::driver::rebuild::query_log::SurveyedLogs;
+use crate::driver::rebuild::query_log::{COLUMNS_SECONDS, SurveyedLogs, WRITER_SECONDS};
 use crate::driver::rebuild::request::Request;
 use crate::rebuild::candidate::mapping::Mapping;
 use crate::rebuild::candidate::redesign::deduplication::Windows;
@@ -58,16 +58,24 @@ impl<'a> Writers<'a> {
         let is_sharded = Pair::first_of_candidates(&scene.pairs()?).len() > 1;
         let inflow = Inflow::new(scene.inlets.clone(), &scene.snapshot, is_sharded);
         let tables = scene.inlets.tables().cloned().collect();
-        let logged = logs.writers(scene.port, tables, scene.snapshot.taken_ms() / 1_000).await?;
+        let changes_columns = mapping.is_some_and(|mapping| mapping.old.columns != mapping.new.columns);
+        let reach_seconds = if changes_columns { COLUMNS_SECONDS } else { WRITER_SECONDS };
+        let now_seconds = scene.snapshot.taken_ms() / 1_000;
+        let recent_ms = now_seconds.saturating_sub(WRITER_SECONDS) * 1_000;
+        let all = logs.writers(scene.port, tables, reach_seconds, now_seconds).await?;
+        let is_recent = |writer: &&Writer| !changes_columns || writer.seen.last_ms >= recent_ms;
+        let logged = all.as_ref().map(|all| Vec::from_iter(all.iter().filter(is_recent).cloned()));
         let mut on_tables = inflow.on_consumers(profiles);
+        let mut on_clients = inflow.on_clients(logged.as_deref(), waiting);
         let mut doubts = BTreeSet::new();
         if let Some(mapping) = mapping {
-            on_tables.extend(inflow.on_forwarders(logged.as_deref().unwrap_or_default(), mapping));
-            doubts = inflow.doubts(logged.as_deref().unwrap_or_default(), mapping);
+            let all = all.as_deref().unwrap_or_default();
+            on_tables.extend(inflow.on_forwarders(all, mapping));
+            on_clients.extend(inflow.on_columns(all, mapping, recent_ms));
+            on_clients.extend(on_unseen_clients(mapping));
+            doubts = inflow.doubts(all, mapping);
         }
         let refreshing = refreshable_views(scene, &mut on_tables).await?;
-        let mut on_clients = inflow.on_clients(logged.as_deref(), mapping, waiting);
-        on_clients.extend(mapping.and_then(on_unseen_clients));
         let deduplicates = |pair: &Pair<'_>| {
             profiles.iter().any(|server| Windows::of(pair.tables.old).drops_repeats(&server.windows))
         };

@@ -1,11 +1,9 @@
 //! Checks and plans a rebuild that gives each shard one replicated table with the rows of all its plain copies (Y-21).
 //!
-//! `separate` lists the tables that need it. `obstacles` and `definition` judge one table, `shared` the rows that several copies
-//! have, and `deleted` those that only some have lost. `readers` refuses what depends on the copies being separate, under any name
-//! that `shown` finds.
+//! `separate` lists the tables that need it. `obstacles` and `definition` judge one table, and `shared` the rows that several copies
+//! have. `readers` refuses what depends on the copies being separate, under any name that `shown` finds.
 
 pub mod definition;
-pub(crate) mod deleted;
 pub mod mirror;
 pub(crate) mod obstacles;
 pub mod readers;

@@ -4,12 +4,13 @@ use super::{needs_an_order, stamps};
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::comparison::criteria::{Aggregate, Content};
 use crate::rebuild::comparison::identity::Scan;
-use crate::rebuild::comparison::shared_rows::KEEP_ONE;
+use crate::rebuild::comparison::shared_rows::{KEEP_ONE, may_be_deleted};
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::{Copies, PlainCopy};
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::{names, reads};
 use crate::rebuild::table::side::{Family, Side};
+use crate::record::rebuild::Sum;
 use crate::sql::data_type::Type;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -25,6 +26,8 @@ const RUNS: u64 = 512;
 pub const RUN_ROWS: u64 = 1_024;
 /// Copies count as equal if this share of their sampled rows is on another copy as often, in percent.
 const EQUAL_PERCENT: u64 = 90;
+/// Copies that have no key in common any more show nothing of a shared past.
+pub(crate) const DELETED_ROWS: &str = "a row that was deleted or dropped on one copy comes back if another copy still has it, such as a restored backup";
 const UNINDEXED: &str = "the sorting key does not find a row on another copy, so the check of new rows reads every copy; if that is too slow for the pause, raise maxPauseSeconds, or stop the writers for the switch";
 
 /// A query that takes a sample of every copy, and looks for its rows on the others.
@@ -146,6 +149,15 @@ fn indexed_elements(table: &Side, same: &[String]) -> Vec<String> {
     elements.filter(|it| table.follows_from(it, same) && !has_floats(it)).cloned().collect()
 }
 
+/// Whether the copies of each shard that have rows have the same ones. `sums` has those of each copy, by its `_shard_num`.
+pub(crate) fn are_equal(copies: &Copies, sums: &BTreeMap<u64, Sum>) -> bool {
+    copies.by_shard().all(|shard| {
+        let filled = shard.iter().filter(|copy| copy.rows > 0);
+        let each = Vec::from_iter(filled.map(|copy| sums.get(&copies.number_of(&copy.server))));
+        each.windows(2).all(|pair| pair[0] == pair[1])
+    })
+}
+
 /// Gives the preview's line about one copy.
 pub(crate) fn line(server: &str, rows: u64, overlap: Option<&Overlap>) -> String {
     let sample =
@@ -167,7 +179,7 @@ pub(crate) fn check_order(method: &Method, copies: &Copies) -> Result<(), Findin
     ))
 }
 
-/// Fails if the union would repeat rows, unless the author accepts that and the copies are not simply equal.
+/// Fails if the union would repeat rows or bring deleted ones back, unless the author accepts that and the copies are not simply equal.
 pub(crate) fn check_overlaps(
     method: &Method,
     copies: &Copies,
@@ -205,6 +217,7 @@ pub(crate) fn check_overlaps(
             "{shared} of {sampled} sampled rows are on another copy too, and the new table would have them once for each; if that is meant, add RepeatedRows to spec.accept"
         )).unless_accepted(Risk::RepeatedRows)
         .remedied(KEEP_ONE)),
+        Sameness::Key(_) if shared > 0 => Err(may_be_deleted("")),
         Sameness::Columns(_) | Sameness::Key(_) => Ok(()),
     }
 }
@@ -225,4 +238,25 @@ pub(crate) fn left_out_warning(method: &Method, probe: &Probe) -> Option<String>
             Vec::from_iter(names).join(", ")
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::real::server;
+
+    // proves: Y-21
+    #[test]
+    fn copies_are_equal_if_those_with_rows_agree_within_each_shard() {
+        let copy = |(at, (shard, rows))| PlainCopy { server: server(at).unwrap(), shard, rows };
+        let all = [(1, 5), (1, 9), (1, 0), (2, 5)].into_iter().enumerate().map(copy).collect();
+        let copies = Copies { cluster: "main".into(), all };
+        let equal = |hashes: &[(u64, u64)]| {
+            are_equal(&copies, &hashes.iter().map(|&(copy, hash)| (copy, Sum { rows: 5, hash })).collect())
+        };
+        assert!(equal(&[(1, 7), (2, 7), (4, 8)]));
+        assert!(!equal(&[(1, 7), (2, 8), (4, 7)]));
+        // FINAL shows nothing of a copy that has only tombstones.
+        assert!(!equal(&[(1, 7), (4, 7)]));
+    }
 }

@@ -5,19 +5,18 @@ use crate::driver::examination::admission_ask;
 use crate::driver::ports::Catalog;
 use crate::driver::rebuild::copier::copies;
 use crate::driver::rebuild::failure::refused;
+use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Queries, ReadPorts, Rows, Tables};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::survey::scene::Scene;
 use crate::driver::rebuild::view::View;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
-use crate::rebuild::comparison::shared_rows::may_be_deleted;
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::Copies;
 use crate::rebuild::method::input::Input;
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::table::side::Family;
 use crate::rebuild::variants::replicate::definition::{self, check_candidate};
-use crate::rebuild::variants::replicate::deleted;
 use crate::rebuild::variants::replicate::obstacles::{
     check_database, check_keeper_paths, check_not_refreshable, check_not_replaced,
 };
@@ -63,6 +62,8 @@ pub(in crate::driver::rebuild::survey) struct CopyChecks {
     valid_until_ms: u64,
     /// The parts of each copy at that time. While they stay, the sample holds for any time.
     sampled: Vec<Digest>,
+    /// The parts of each copy when their keys and versions were found to be equal.
+    equal: Vec<Digest>,
 }
 
 impl CopyChecks {
@@ -97,40 +98,39 @@ impl CopyChecks {
         }
         view.warnings.extend(shared::left_out_warning(method, &probe));
         let accepts_repeats = scene.request.accepted.contains(&Risk::RepeatedRows);
-        let mut has_deletes = false;
         if method.mapping.old.family == Family::Replacing {
-            view.warnings.push(deleted::WARNING.to_owned());
-            has_deletes = !accepts_repeats && self.check_deletes(scene, method, copies).await?;
+            view.warnings.push(shared::DELETED_ROWS.to_owned());
         }
-        // Rows that replace each other merge without harm, unless one copy has deleted some.
-        if !accepts_repeats && (has_deletes || !matches!(probe.sameness, Sameness::Key(_))) {
+        if !accepts_repeats {
+            // Rows that replace each other merge without harm, and equal copies can bring none back.
+            if matches!(probe.sameness, Sameness::Key(_)) && self.are_equal(scene, method, copies).await? {
+                return Ok(());
+            }
             view.warnings.extend(probe.add_scan(method).map(str::to_owned));
         }
         shared::check_overlaps(method, copies, &probe, &self.overlaps, accepts_repeats)
     }
 
-    /// Says whether a copy may have had a DELETE while another of its shard has rows. Fails if the sample shows that they share keys,
-    /// because the other may then still have the deleted rows.
-    async fn check_deletes(
-        &self,
-        scene: &Scene<'_, impl ReadPorts>,
+    /// Compares all keys and versions of the copies, unless the sample has shown a difference.
+    async fn are_equal(
+        &mut self,
+        scene: &Scene<'_, impl Rows>,
         method: &Method,
         copies: &Copies,
     ) -> Result<bool, Finding> {
-        let mut has_deletes = false;
-        for pair in scene.pairs()? {
-            let (server, copy) = (pair.server, pair.tables.old);
-            let of_its_shard =
-                self.overlaps.iter().filter(|(other, _)| copies.are_in_one_shard(&server.uuid, other));
-            let Some(shared) = of_its_shard.map(|(_, it)| it.shared).max() else { continue };
-            let finished = scene.port.finished_mutations(&server.uuid, &copy.name).await?;
-            let Some(sign) = deleted::sign(&method.mapping.old, &copy.parts, &finished) else { continue };
-            if shared > 0 {
-                return Err(may_be_deleted(&format!("the one on {} {sign}", server.label), ""));
-            }
-            has_deletes = true;
+        if self.overlaps.values().any(|overlap| overlap.shared < overlap.sampled) {
+            return Ok(false);
         }
-        Ok(has_deletes)
+        let (pairs, parts) = (scene.pairs()?, parts_of_each(scene)?);
+        if let Some(Pair { server, .. }) = pairs.first().filter(|_| parts != self.equal) {
+            let sums = Reader { port: scene.port, method, server }.ask().newest_rows(copies).await;
+            let sums = sums.map_err(|error| refused("a query over all replicas", &server.label, error))?;
+            if !shared::are_equal(copies, &sums) {
+                return Ok(false);
+            }
+        }
+        self.equal = parts;
+        Ok(true)
     }
 
     async fn sample(
@@ -142,7 +142,7 @@ impl CopyChecks {
     ) -> Result<(), Finding> {
         let (port, rivals) = (scene.port, copies.rivals());
         let begun_ms = port.now().boot_ms;
-        let parts = Vec::from_iter(scene.pairs()?.iter().map(|it| it.tables.old.parts.digest(None)));
+        let parts = parts_of_each(scene)?;
         let holds = begun_ms < self.valid_until_ms || parts == self.sampled;
         if holds && self.overlaps.keys().eq(rivals.iter().copied()) {
             return Ok(());
@@ -161,6 +161,10 @@ impl CopyChecks {
         self.valid_until_ms = begun_ms + VALID_TIMES * (port.now().boot_ms - begun_ms);
         Ok(())
     }
+}
+
+fn parts_of_each(scene: &Scene<'_, impl Rows>) -> Result<Vec<Digest>, Finding> {
+    Ok(scene.pairs()?.iter().map(|pair| pair.tables.old.parts.digest(None)).collect())
 }
 
 /// Fails if logged queries have added up the rows of all copies. Gives a warning instead if `MixedReads` is accepted.
