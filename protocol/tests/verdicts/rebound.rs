@@ -151,9 +151,10 @@ fn a_member_is_replaced_while_the_tables_are_printed_differently() {
 
 // proves: J-4, C-7
 #[test]
-fn lost_answers_of_both_writes_are_told_by_the_rows() {
-    // Calls of a pass: row, scan, replicas, row | binding row, its CAS, its read | CAS.
-    for (call, after_binding) in [(5, false), (7, true)] {
+fn lost_answers_of_all_writes_are_told_by_the_rows() {
+    // Calls of a pass: row, scan, replicas, row | binding row, arrivals, their CAS and read, its CAS and read | CAS.
+    let of_the_binding = 8;
+    for call in [6, of_the_binding, 10] {
         for fault in [Fault::LostAfter, Fault::LostBefore] {
             let world = in_flight(2);
             join(&world, &[(TARGET, OLD), (CANDIDATE, NEW)]);
@@ -167,7 +168,10 @@ fn lost_answers_of_both_writes_are_told_by_the_rows() {
                 "{call} {fault:?}: {lost:?} {:?}",
                 world.lock().trace
             );
-            assert_eq!(binding(&world).1, after_binding || fault == Fault::LostAfter);
+            assert_eq!(
+                binding(&world).1,
+                call > of_the_binding || (call == of_the_binding && fault == Fault::LostAfter)
+            );
             let stored = applied(once(&world, &wanted, &mut memory));
             assert_eq!(stored.record.payload.inventory, inventory(3));
             assert_eq!(binding(&world), (1, true), "changed once");
