@@ -47,6 +47,7 @@ pub use references::{Reference, References, Scanned};
 pub use repair::{Direction, Orderer, Repair, RepairAction, RepairStep};
 pub use retention::{Destination, Move, Retention};
 pub use set::{Commit, Membership, SetEnding, TakenRecord};
+pub(crate) use writes::LOST_WRITER_BYTES_MAX;
 pub use writes::LateWrites;
 pub(crate) use writes::{Guard, LOST_IN_THE_PAUSE, OldTable, Positions, Watch};
 

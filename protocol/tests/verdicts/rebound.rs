@@ -10,6 +10,7 @@ use crate::support::verdicts::{applied, decide, held_up, once, see, served, verd
 use crate::support::world::{Execution, Fault, ReplicaSim, World};
 use futures::executor::block_on;
 use publication_protocol::authority::control_table::ControlTableBinding;
+use publication_protocol::driver::verdict::follow::noted_arrivals;
 use publication_protocol::driver::verdict::{
     ClusterName, Outcome, Ports, look_at_cluster, pass_over_cluster,
 };
@@ -150,9 +151,10 @@ fn a_member_is_replaced_while_the_tables_are_printed_differently() {
 
 // proves: J-4, C-7
 #[test]
-fn lost_answers_of_both_writes_are_told_by_the_rows() {
-    // Calls of a pass: row, scan, replicas, row | binding row, its CAS, its read | CAS.
-    for (call, after_binding) in [(5, false), (7, true)] {
+fn lost_answers_of_all_writes_are_told_by_the_rows() {
+    // Calls of a pass: row, scan, replicas, row | binding row, arrivals, their CAS and read, its CAS and read | CAS.
+    let of_the_binding = 8;
+    for call in [6, of_the_binding, 10] {
         for fault in [Fault::LostAfter, Fault::LostBefore] {
             let world = in_flight(2);
             join(&world, &[(TARGET, OLD), (CANDIDATE, NEW)]);
@@ -166,7 +168,10 @@ fn lost_answers_of_both_writes_are_told_by_the_rows() {
                 "{call} {fault:?}: {lost:?} {:?}",
                 world.lock().trace
             );
-            assert_eq!(binding(&world).1, after_binding || fault == Fault::LostAfter);
+            assert_eq!(
+                binding(&world).1,
+                call > of_the_binding || (call == of_the_binding && fault == Fault::LostAfter)
+            );
             let stored = applied(once(&world, &wanted, &mut memory));
             assert_eq!(stored.record.payload.inventory, inventory(3));
             assert_eq!(binding(&world), (1, true), "changed once");
@@ -245,6 +250,17 @@ fn cluster_digest(world: &World) -> Digest {
     let w = Worker::new(world);
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
     block_on(look_at_cluster(cluster_name(), &ports)).unwrap().digest()
+}
+
+// proves: J-4, X-3
+#[test]
+fn a_server_that_a_rebound_adds_is_new() {
+    let world = World::new(3, true);
+    bound_to(&world, 2);
+    assert_eq!(pass_cluster(&world, inventory(3).digest(), cluster_digest(&world)), Outcome::Bound);
+    let noted = block_on(noted_arrivals(root(), &Worker::new(&world))).unwrap();
+    let now = world.lock().now;
+    assert_eq!([1, 2, 3].map(|number| noted.joined_ms(&server(number), now).is_some()), [false, false, true]);
 }
 
 // proves: J-4, B-5

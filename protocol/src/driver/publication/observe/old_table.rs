@@ -4,6 +4,7 @@
 
 use crate::admission::activity::{ActivityAnswer, Drain, Write, Writer, under_way};
 use crate::admission::age::Creations;
+use crate::admission::lost_inserts::{LostInserts, LostInsertsAsk};
 use crate::admission::writes::look_into;
 use crate::driver::examination::{Answer, Read};
 use crate::driver::publication::dispatch::queue_check::QueueCheck;
@@ -85,7 +86,7 @@ impl Looking {
     pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         let then = match reply {
             PortAnswer::Examined(Answer::Activity(activity)) => self.await_writers(pass, &activity, tick),
-            PortAnswer::Examined(Answer::Creations(answer)) => self.decide(pass, &answer, tick),
+            PortAnswer::Examined(Answer::OldTable(answer, lost)) => self.decide(pass, &answer, &lost, tick),
             _ => Ok(Then::halt()),
         };
         then.unwrap_or_else(Then::from)
@@ -107,7 +108,10 @@ impl Looking {
             Ok(false) => Ok(self.asks(Read::Activity)),
             Ok(true) => {
                 let tables = BTreeSet::from_iter(retired_names(&self.evidence).cloned());
-                let read = Read::LastWrites(names.database.clone(), tables.into_iter().collect());
+                let read = Read::OldTable(
+                    tables.into_iter().collect(),
+                    LostInsertsAsk::of(record, tick.now.wall_ms),
+                );
                 Ok(self.asks(read))
             }
             Err(writer) => {
@@ -127,7 +131,13 @@ impl Looking {
     }
 
     /// The same write stores what the look has found, and takes the step that follows from it.
-    fn decide(self, pass: &mut Pass, answer: &Creations, tick: &Tick) -> Result<Then, Finding> {
+    fn decide(
+        self,
+        pass: &mut Pass,
+        answer: &Creations,
+        lost: &LostInserts,
+        tick: &Tick,
+    ) -> Result<Then, Finding> {
         let Self { stored, evidence, allowance } = self;
         read_failures(&answer.failures).map_or(Ok(()), Err)?;
         let Some(watch) = stored.record.extension.watch.as_deref() else { return Ok(Then::halt()) };
@@ -135,7 +145,8 @@ impl Looking {
             let message = "the old table was renamed or dropped while the operator looked into it; retrying";
             return Err(Rule::G7.waits(ErrorCode::CleanupBlocked, message));
         }
-        let mut record = stored.record.having_found(look_into(&watch.old, answer));
+        let record = stored.record.having_found(look_into(&watch.old, answer));
+        let mut record = record.having_lost(lost.writer()?);
         // Every replica has swapped, so a candidate that is created from now on reads the new table.
         let new = Vec::from_iter(record.tables().into_iter().map(|own| own.desired));
         record.extension.overtaken.note(Swap::Publication, &new, &answer.siblings);
