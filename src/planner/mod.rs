@@ -24,9 +24,6 @@ use assemble::{assemble, unreadable};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use report::{Report, Verdict};
-
-/// Stands in `spec.partitions` while a request is checked, until the load shows the real ids.
-pub(crate) const PARTITIONS_FROM_DATA: &str = "from-data";
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::time::Duration;

@@ -14,7 +14,7 @@ pub(super) async fn check(connection: &Connection, object: &PublicationCluster) 
     let plain = logs::plain_tables(connection).await;
     let example = plain.iter().find(|table| allowed().any(|pattern| pattern.matches(&table.database)))?;
     let message = format!(
-        "{}, so a publication is blocked if it fills an empty partition of a table that is not replicated, such as {}.{}",
+        "{}, so every publication of a table that is not replicated is blocked, for example of {}.{}",
         logs::missing(connection).await?,
         example.database,
         example.table

@@ -8,7 +8,6 @@ use crate::cli::risks;
 use crate::cli::shared::duration;
 use crate::cli::submit::{Rows, Spec};
 use crate::loader::{Candidate, Held, Loaded, Target};
-use crate::planner::PARTITIONS_FROM_DATA;
 use clap::builder::TypedValueParser;
 use clap::{ArgGroup, Args};
 use publication_protocol::admission::partitions::shown;
@@ -21,6 +20,8 @@ const ROWS: &str = "Rows";
 const PARTITIONS: &str = "Partitions";
 /// A month of days.
 const MAX_PARTITIONS: u16 = 31;
+/// Stands in `spec.partitions` while the request is checked, until the load shows the real ids.
+const FROM_DATA: &str = "from-data";
 
 #[derive(Debug, Args)]
 #[group(skip)]
@@ -69,7 +70,7 @@ pub(super) struct Terms {
 impl Terms {
     pub(super) fn spec(&self) -> Result<Spec, Stop> {
         let mut partitions = self.partitions();
-        partitions.extend(self.partitions_from_data.then_some(PARTITIONS_FROM_DATA));
+        partitions.extend(self.partitions_from_data.then_some(FROM_DATA));
         Ok(Spec {
             rows: Some(self.rows(Rows::default())),
             distribute_by: self.distribute_by.clone().map(|table| DistributeBy { table }),

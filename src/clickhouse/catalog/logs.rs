@@ -40,17 +40,6 @@ pub(crate) async fn plain_tables(connection: &Connection) -> BTreeSet<TableName>
     found.into_iter().flatten().map(|(database, table)| TableName { database, table }).collect()
 }
 
-/// The partitions in which some server has rows of this table. None unless all servers answer.
-pub(crate) async fn filled_partitions(
-    connection: &Connection,
-    database: &str,
-    table: &str,
-) -> Option<BTreeSet<String>> {
-    let read = |endpoint| rows(connection, endpoint, logs::filled_partitions(database, table));
-    let (found, failures) = connection.at_each(read).await;
-    failures.is_empty().then(|| found.into_iter().flatten().map(|(id,)| id).collect())
-}
-
 async fn rows<T: DeserializeOwned>(
     connection: &Connection,
     endpoint: &Endpoint,

@@ -16,11 +16,3 @@ pub(in crate::clickhouse) fn plain_tables() -> Inner {
          AND endsWith(engine, 'MergeTree') AND NOT startsWith(engine, 'Replicated') AND NOT startsWith(name, '.')"
     ))
 }
-
-pub(in crate::clickhouse) fn filled_partitions(database: &str, table: &str) -> Inner {
-    Inner(format!(
-        "SELECT partition_id FROM system.parts WHERE database = {} AND table = {} AND active AND rows > 0 GROUP BY partition_id",
-        literal(database),
-        literal(table)
-    ))
-}

@@ -56,10 +56,7 @@ async fn missing_log(s: &mut Stage) -> Result<()> {
         has(&publish(line, 1).await?, &["has no system.part_log", "nothing was loaded"], &["Loading"])?;
     }
     publish("whole --query SELECT(1)id --discard-writes", 0).await?;
-    // These loads fill no empty partition.
-    has(&publish("whole --query SELECT(3)id", 0).await?, &[], &["part_log"])?;
-    has(&publish("parted --query SELECT(1)id", 0).await?, &["will block a load that adds a partition"], &[])?;
-    new.everywhere_gives("SELECT id FROM shop.whole", "3").await?;
+    new.everywhere_gives("SELECT id FROM shop.whole", "1").await?;
     new.leave().await
 }
 
