@@ -9,6 +9,7 @@ steps:
       CREATE MATERIALIZED VIEW to_target TO target AS SELECT month, sum(amount) AS total FROM raw GROUP BY month;
       INSERT INTO raw VALUES (100, 1, 50), (101, 2, 50);
       ALTER TABLE raw ADD COLUMN note String;
+      CREATE OR REPLACE VIEW report AS SELECT * FROM target;
   - rebuild: {candidate: target__pub_new, backfill: {}}
   - expect: {status: Succeeded}
   - rows: {of: "SELECT month, sum(total) FROM target GROUP BY month", equal: "SELECT arrayJoin([1, 2]), 5000"}

@@ -28,15 +28,16 @@ pub(in crate::clickhouse) fn alterations(
     since_ms: u64,
 ) -> Inner {
     const CHANGES: &str = r"(?i)\b(DELETE|UPDATE|DROP|DETACH|ATTACH|REPLACE|MOVE|TRUNCATE|EXCHANGE|RENAME|RESTORE|DEDUPLICATE|CLEANUP|CLEAR|MATERIALIZE\s+(COLUMN|TTL)|MODIFY\s+(QUERY|COLUMN|TTL))\b";
-    const REPLACES: &str = r"(?i)^\s*(ATTACH|REPLACE|CREATE\s+OR\s+REPLACE)\b";
+    const REPLACES: &str = r"^\s*(?:ATTACH|REPLACE|CREATE\s+OR\s+REPLACE)\s+(?:TABLE|MATERIALIZED\s+VIEW)(?:\s+IF\s+NOT\s+EXISTS)?";
+    let all = [std::slice::from_ref(target), sources, views].concat();
     let any = |tables: &[TableName]| Vec::from_iter(tables.iter().map(names)).join(" OR ");
     Inner(format!(
         "SELECT query_kind FROM system.query_log WHERE {} \
          AND query_kind IN ('Alter', 'Delete', 'Update', 'Drop', 'Rename', 'Restore', 'Optimize', 'Create') AND ({}) \
-         AND if(query_kind = 'Create', match({HEAD}, {}) OR ({} AND NOT ({})), match({HEAD}, {})) LIMIT 1",
+         AND if(query_kind = 'Create', {} OR ({} AND NOT ({})), match({HEAD}, {})) LIMIT 1",
         since(since_ms),
-        any(&[std::slice::from_ref(target), sources, views].concat()),
-        literal(REPLACES),
+        any(&all),
+        Vec::from_iter(all.iter().map(|table| stands_after(REPLACES, table))).join(" OR "),
         stands_after(r"(?s)^\s*CREATE\s+MATERIALIZED\s+VIEW\s.*?\bTO", target),
         any(views),
         literal(CHANGES),
