@@ -52,8 +52,8 @@ async fn the_snapshots_of_a_pause_on_18_servers_fit_into_memory() {
         for (server, shown) in (0..).zip(&snapshot.servers) {
             assert_eq!(shown.tables.len(), TABLES.len());
             for table in &shown.tables {
-                let found = table.parts.list.iter().map(|it| (it.min_block, it.rows, it.written_seconds));
-                assert!(found.eq((0..PARTS).map(|block| (block, rows(server, round, block), server))));
+                let found = table.parts.list.iter().map(|it| (it.min_block, it.rows));
+                assert!(found.eq((0..PARTS).map(|block| (block, rows(server, round, block)))));
             }
         }
     }
@@ -109,7 +109,7 @@ fn answer(stream: &TcpStream, server: u64, round: u64) {
             let facts = format!(
                 r#""{id}_{block}_{block}_5_9000","{id}",{block},{block},{rows},1000000000,{checksum},0,false,true,0"#
             );
-            row(4, &format!(r#"["shop","{table}",9000,[{server},[{facts}]]]"#));
+            row(4, &format!(r#"["shop","{table}",9000,[{facts}]]"#));
         }
     }
     out.flush().unwrap();

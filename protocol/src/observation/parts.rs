@@ -52,10 +52,8 @@ pub struct FailingMutation {
 
 /// A part on one server. A rebuild holds several snapshots of all replicas at once, so they share what is equal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
-#[serde(from = "(u64, PartFacts)")]
+#[serde(from = "PartFacts")]
 pub struct Part {
-    /// When an insert, a merge, a mutation or a fetch wrote it on this server.
-    pub written_seconds: u64,
     pub facts: Arc<PartFacts>,
 }
 
@@ -67,15 +65,9 @@ impl Deref for Part {
     }
 }
 
-impl From<(u64, PartFacts)> for Part {
-    fn from((written_seconds, facts): (u64, PartFacts)) -> Self {
-        Self { written_seconds, facts: Arc::new(facts) }
-    }
-}
-
 impl From<PartFacts> for Part {
     fn from(facts: PartFacts) -> Self {
-        (0, facts).into()
+        Self { facts: Arc::new(facts) }
     }
 }
 

@@ -46,11 +46,11 @@ impl LargeRead for PartRows {
     const AT: Option<u8> = Some(READ_OF_PARTS);
 
     fn take_in(&mut self, json: &str) {
-        let Ok((database, table, data_version, (written_seconds, facts))) = serde_json::from_str(json) else {
+        let Ok((database, table, data_version, facts)) = serde_json::from_str(json) else {
             self.is_malformed = true;
             return;
         };
-        let part = Part { written_seconds, facts: shared(facts) };
+        let part = Part { facts: shared(facts) };
         self.by_table.entry(TableName { database, table }).or_default().push((part, data_version));
     }
 }

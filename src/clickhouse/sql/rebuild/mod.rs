@@ -36,9 +36,9 @@ use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
 
 /// The fields of a `Part`.
-const PART: &str = "toUInt64(modification_time), (name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \
+const PART: &str = "name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \
     cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), \
-    toUInt64(arrayMin(arrayFilter(it -> it > 0, arrayPushBack(rows_where_ttl_info.min, delete_ttl_info_min)))))";
+    toUInt64(arrayMin(arrayFilter(it -> it > 0, arrayPushBack(rows_where_ttl_info.min, delete_ttl_info_min))))";
 /// A query of the comparison first counts the stored rows, which takes no time.
 const ROWS_READ: &str = "toUInt64(read_rows - if(position(query, 'AS __our_stored') > 0, least(read_rows, intDiv(total_rows_approx, 2)), 0))";
 const MUTATION_ID: &str = "toUInt64OrZero(extract(mutation_id, '[0-9]+'))";
