@@ -35,6 +35,7 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
         .maybe(args.invocation_id.as_deref());
     // It may follow a rollback that was refused.
     let run = if args.allow_empty { run.text("empty") } else { run };
+    let run = if args.hide_new_rows { run.text("hide") } else { run };
     let prefix: String = name.chars().take(NAME_PREFIX_MAX).collect();
     let mut options = args.options();
     options.name = Some(format!("{}-back-{}", prefix.trim_end_matches(['-', '.']), run.digest().short()));
