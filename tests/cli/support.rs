@@ -133,6 +133,7 @@ pub fn intent() -> Intent {
         deadlines: Deadlines { statement_timeout_ms: 180_000 },
         deleted: false,
         deadline_passed: false,
+        delay_round_ms: 0,
         suspended: false,
         behind: None,
         witnessed: None,

@@ -284,6 +284,7 @@ pub fn intent(names: Names, root: RootId, statement_timeout_ms: u64) -> Intent {
         deadlines: Deadlines { statement_timeout_ms },
         deleted: false,
         deadline_passed: false,
+        delay_round_ms: 0,
         suspended: false,
         behind: None,
         witnessed: None,

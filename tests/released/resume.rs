@@ -30,6 +30,7 @@ fn intent(current: &StoredRecord) -> Intent {
         deadlines: Deadlines { statement_timeout_ms: 10_000 },
         deleted: false,
         deadline_passed: false,
+        delay_round_ms: 0,
         suspended: false,
         behind: None,
         witnessed: Some((stored.root, current.version)),

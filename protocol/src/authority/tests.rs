@@ -30,6 +30,7 @@ fn the_size_limit_is_lifted_only_for_the_drop_of_a_partition_source_or_a_retaine
         partitions: vec!["202701".into()],
         retain_seconds: None,
         twin: None,
+        second_twin: None,
         reverts: false,
         stage: PartialStep::Idle,
         groups: Vec::new(),

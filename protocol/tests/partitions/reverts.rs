@@ -11,6 +11,7 @@ use publication_protocol::driver::set::SetTracker;
 use publication_protocol::types::rule::Rule;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeMap;
 
 /// Gives whether the revert has hidden any rows.
 fn race(seed: u64) -> bool {
@@ -33,8 +34,7 @@ fn race(seed: u64) -> bool {
     let crash = servers.world.lock().calls + rng.random_range(0..200);
     servers.world.lock().faults.insert(crash, Fault::CrashAfter);
     let mut passes = (0..100).filter_map(|_| busy.pass_of_a_set(&intent, &mut tracker));
-    let report =
-        passes.find(|report| report.end == End::Failed).unwrap_or_else(|| panic!("seed {seed} does not end"));
+    let report = passes.find(|report| report.end == End::Failed).ok_or(seed).expect("the seed ends");
     servers.world.lock().faults.clear();
 
     let [twin] = <[_; 1]>::try_from(retained(servers)).expect("one twin");
@@ -54,7 +54,7 @@ fn race(seed: u64) -> bool {
             "seed {seed} has lost {row}"
         );
     }
-    assert!(clients.settings.iter().all(|settings| settings.is_empty()), "seed {seed}");
+    assert!(clients.settings.iter().all(BTreeMap::is_empty), "seed {seed}");
     hides
 }
 

@@ -93,7 +93,7 @@ impl<'a> Results<'a> {
         for item in [with, body.get(select + 1..from)?].into_iter().flat_map(split_list) {
             match item {
                 [expression @ .., word, alias] if word.is_word("AS") => {
-                    results.aliases.push((name(alias)?, expression))
+                    results.aliases.push((name(alias)?, expression));
                 }
                 _ => results.unnamed.push(item),
             }
@@ -119,7 +119,7 @@ impl<'a> Results<'a> {
             match self.aliases.iter().find(|(alias, _)| Some(*alias) == column) {
                 Some(_) if within.len() == ALIASES_DEEP => return None,
                 Some((alias, value)) => {
-                    tokens.extend(self.without_aliases(value, &[within, &[alias]].concat())?)
+                    tokens.extend(self.without_aliases(value, &[within, &[alias]].concat())?);
                 }
                 None => tokens.push(token.clone()),
             }
