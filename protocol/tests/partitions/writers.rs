@@ -231,7 +231,7 @@ impl FakeCatalog for Busy {
                 progress: QueryProgress {
                     elapsed_ms: now_ms - insert.began_ms,
                     read_ms: clients.load.read_ms,
-                    has_slept: insert.sleep_ms > 0,
+                    sleep_ms: insert.sleep_ms,
                     ..QueryProgress::default()
                 },
                 ..RunningQuery::default()

@@ -41,11 +41,11 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
         database,
         head,
         function,
-        (elapsed_ms, is_flush, awaits_flush, has_slept, ignores_delay),
+        (elapsed_ms, is_flush, awaits_flush, sleep_ms, ignores_delay),
     ) in queries
     {
         let progress =
-            QueryProgress { elapsed_ms, read_ms, is_flush, awaits_flush, has_slept, ignores_delay };
+            QueryProgress { elapsed_ms, read_ms, is_flush, awaits_flush, sleep_ms, ignores_delay };
         its.queries.push(RunningQuery { id, user, database, head, function, progress });
     }
     for (database, table, id) in stack.rows()? {

@@ -19,7 +19,7 @@ pub(super) const HEAD: &str = r"replaceRegexpOne(toValidUTF8(normalizeQueryKeepN
 
 /// The fields of a `QueryProgress`.
 const PROGRESS: &str = "(toUInt32(least(elapsed, 1e6) * 1000), toBool(query_kind = 'AsyncInsertFlush'), toBool(ProfileEvents['AsyncInsertQuery'] > 0), \
-    toBool(ProfileEvents['DelayedInserts'] > 0), toBool(mapContains(Settings, 'parts_to_delay_insert')))";
+    ProfileEvents['DelayedInsertsMilliseconds'], toBool(mapContains(Settings, 'parts_to_delay_insert')))";
 
 /// The table function that a query inserts into.
 pub(super) fn called() -> String {

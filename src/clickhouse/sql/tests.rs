@@ -145,8 +145,8 @@ fn reads() {
 fn preflight_reads() {
     let (database, names) = ("my-db", ["a`b", "it's"]);
     let inner = [
-        definitions("a`b.c"),
-        definitions("``"),
+        definitions("a`b.c", &[]),
+        definitions("``", &[]),
         configured_dictionaries(),
         preflight::table_uses(database, &names),
         row_policies(database, &names),

@@ -85,8 +85,8 @@ pub struct QueryProgress {
     pub is_flush: bool,
     /// It has queued an asynchronous insert, and writes nothing itself.
     pub awaits_flush: bool,
-    /// A table has delayed it.
-    pub has_slept: bool,
+    /// For how long tables have delayed it. A sleep counts in full from its start.
+    pub sleep_ms: u64,
     /// It has a `parts_to_delay_insert` of its own, which overrides that of a table.
     pub ignores_delay: bool,
 }

@@ -94,7 +94,7 @@ impl InForce {
     /// An earlier insert sleeps before each further block, so it outlasts any delay. Its other threads may be awake.
     fn cannot_outlast(&self, writer: &Writer<'_>, now_ms: u64) -> bool {
         let Write::Query(query) = writer.write else { return false };
-        query.progress.has_slept && now_ms.saturating_sub(query.progress.elapsed_ms) < self.began_ms
+        query.progress.sleep_ms > 0 && now_ms.saturating_sub(query.progress.elapsed_ms) < self.began_ms
     }
 
     /// Whether this write may have got past the delay. `asked_ms` is from before the server has measured its time.
@@ -106,7 +106,9 @@ impl InForce {
                 let began_under_it = (asked_ms + query.progress.read_ms)
                     .saturating_sub(query.progress.elapsed_ms)
                     >= self.began_ms;
-                let sleeps = began_ms > self.set_ms || (query.progress.has_slept && began_under_it);
+                // A shorter sleep is that of another table, such as a rollup whose partitions are replaced too.
+                let sleeps_here = query.progress.sleep_ms >= self.length.ms();
+                let sleeps = began_ms > self.set_ms || (sleeps_here && began_under_it);
                 !sleeps && !query.progress.awaits_flush
             }
             Write::Queued(_) => false,
@@ -183,7 +185,7 @@ impl Delay {
                 inserts().map(|(_, progress)| progress.elapsed_ms).max().unwrap_or(0);
             // One that still sleeps from the last delay gets its turn first.
             let awaited =
-                inserts().find(|(_, progress)| progress.has_slept || progress.elapsed_ms > LONG_INSERT_MS);
+                inserts().find(|(_, progress)| progress.sleep_ms > 0 || progress.elapsed_ms > LONG_INSERT_MS);
             return awaited.map_or(Ok(true), |(writer, _)| Err(still_runs(writer)));
         };
         if !writers.is_empty() {
@@ -240,4 +242,25 @@ pub(super) fn try_later(pass: &mut Pass, mut why: Finding) -> Then {
     let pause = backoff_ms.max(delays * pass.delay.sleep_ms);
     let end = if why.severity == Severity::Block { End::Stalled } else { End::Waiting };
     Then::end(end, vec![why], Requeue::AfterMs(pause))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admission::activity::{QueryProgress, RunningQuery};
+    use crate::types::identity::ServerUuid;
+
+    // proves: T-6
+    #[test]
+    fn an_insert_that_sleeps_in_another_table_for_less_than_the_delay_is_waited_for() {
+        let delay = InForce::new(Length::covering(12_000), 1_000, 1_200);
+        let server = ServerUuid::parse("00000000-0000-0000-0000-000000000001").expect("a UUID");
+        let may_be_awake = |sleep_ms| {
+            // It began while the delay was being set.
+            let progress = QueryProgress { elapsed_ms: 400, sleep_ms, ..QueryProgress::default() };
+            let query = RunningQuery { progress, ..RunningQuery::default() };
+            delay.may_be_awake(&Writer { server: &server, write: Write::Query(&query) }, 1_500)
+        };
+        assert_eq!([0, 2_000, 12_000].map(may_be_awake), [true, true, false]);
+    }
 }
