@@ -3,7 +3,7 @@
 use super::failure::done;
 use super::port::{Statement, Statements, Tables};
 use super::run::Run;
-use super::stop::{POLL_MS, Step, waits};
+use super::stop::{POLL_MS, Step, waits, within};
 use super::survey::{Background, Survey};
 use crate::admission::activity::{ActivityAnswer, Drain, Write, Writer, under_way};
 use crate::driver::ports::Catalog;
@@ -87,4 +87,17 @@ pub(super) async fn send_queued_inserts(run: &mut Run<'_, impl Statements>, surv
         done(&format!("SYSTEM FLUSH DISTRIBUTED {}", name.table), &server.label, outcome)?;
     }
     Ok(())
+}
+
+/// Drains for no longer than a pause may last, and says how long it took.
+pub(super) async fn time_the_drain(run: &Run<'_, impl Statements>, background: &Background) -> Step<u64> {
+    let begun_ms = run.now_ms();
+    let too_long = if background.consumers.is_empty() {
+        "waiting for a long insert into the target"
+    } else {
+        "an insert or the cycle of a Kafka consumer lasts longer than a pause may; if that lasts, raise maxPauseSeconds above the flush interval"
+    };
+    let drained = within(run.port, run.request.max_pause_ms, drain(run, background)).await;
+    drained.ok_or_else(|| waits(Rule::Y4, too_long))??;
+    Ok(run.now_ms() - begun_ms)
 }

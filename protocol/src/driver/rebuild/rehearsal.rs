@@ -2,12 +2,11 @@
 
 use super::compare::Comparer;
 use super::copy::CopyState;
-use super::drain::drain;
 use super::pair::{Pair, sync_all};
 use super::port::{Rows, Statements};
 use super::run::Run;
-use super::stop::{Step, waits, within};
-use super::survey::{Background, Survey};
+use super::stop::{Step, waits};
+use super::survey::Survey;
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;
@@ -55,18 +54,6 @@ impl Rehearsal {
             .because(FindingCause::PauseTooShort)
             .unless_accepted(is_scan.then_some(Risk::UncheckedKeys)))
     }
-}
-
-pub(super) async fn time_the_drain(run: &Run<'_, impl Statements>, background: &Background) -> Step<u64> {
-    let begun_ms = run.now_ms();
-    let too_long = if background.consumers.is_empty() {
-        "waiting for a long insert into the target"
-    } else {
-        "an insert or the cycle of a Kafka consumer lasts longer than a pause may; if that lasts, raise maxPauseSeconds above the flush interval"
-    };
-    let drained = within(run.port, run.request.max_pause_ms, drain(run, background)).await;
-    drained.ok_or_else(|| waits(Rule::Y4, too_long))??;
-    Ok(run.now_ms() - begun_ms)
 }
 
 /// Syncs all replicas, compares the newest parts, and reads what the publication's admission reads.
