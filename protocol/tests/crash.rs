@@ -3,8 +3,8 @@
 //! serve the new generation, and an end that is either COMPLETED or has a class and a code.
 
 use crate::support::build::{self, NEW, OLD, TARGET};
+use crate::support::many_runs::{number, on_every_core, write};
 use crate::support::ports::Worker;
-use crate::support::proof::{number, on_every_core, write};
 use crate::support::run::{begin, poll, until_quiet, until_quiet_with};
 use crate::support::world::{Execution, Fault, World};
 use publication_protocol::driver::intent::Intent;

@@ -19,7 +19,7 @@ use rand_chacha::ChaCha8Rng;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use support::build::record_in;
-use support::proof::{number, on_every_core, write};
+use support::many_runs::{number, on_every_core, write};
 
 const BY_DEFAULT: u64 = 3_000;
 const CHUNK: u64 = 1_000;

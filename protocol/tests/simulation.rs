@@ -11,7 +11,7 @@ mod support;
 
 use sim::run::{Simulation, Stats};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use support::proof::{number, on_every_core, write};
+use support::many_runs::{number, on_every_core, write};
 
 const SEEDS_BY_DEFAULT: u64 = 60;
 /// With so many, everything that can be reached is.

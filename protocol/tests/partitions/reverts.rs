@@ -4,7 +4,7 @@ use super::retained;
 use super::sets::revert;
 use super::writers::{Busy, Load, guarded};
 use crate::support::build::OLD;
-use crate::support::proof::number;
+use crate::support::many_runs::number;
 use crate::support::world::Fault;
 use publication_protocol::driver::End;
 use publication_protocol::driver::set::SetTracker;

@@ -4,7 +4,7 @@
 use crate::placing::ports::{Fault, World, copies, pinned, stored};
 use crate::placing::run::play;
 use crate::support::build::{self, TARGET};
-use crate::support::proof::number;
+use crate::support::many_runs::number;
 use crate::support::world::World as Publishing;
 use futures::executor::block_on;
 use publication_protocol::driver::drift::Published;

@@ -214,7 +214,7 @@ fn is_create(late: &Late) -> bool {
 /// Plays so many seeds, and fails unless all hold.
 pub fn play(seeds: u64) {
     let mut reached = BTreeSet::new();
-    for (seed, ran) in crate::support::proof::on_every_core(seeds, |seed| (seed, run(seed))) {
+    for (seed, ran) in crate::support::many_runs::on_every_core(seeds, |seed| (seed, run(seed))) {
         reached.extend(ran.unwrap_or_else(|violation| panic!("seed {seed}: {violation}")));
     }
     if seeds >= SEEDS_THAT_REACH_ALL {

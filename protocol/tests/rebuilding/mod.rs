@@ -16,7 +16,7 @@ mod task;
 mod unions;
 mod workload;
 
-use crate::support::proof::number;
+use crate::support::many_runs::number;
 use publication_protocol::record::rebuild::Stage;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::types::code::ErrorCode;

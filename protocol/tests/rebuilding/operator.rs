@@ -263,7 +263,6 @@ async fn publish(mut ports: Ports, mut tracker: Tracker) -> (Tracker, Option<Pub
         inputs_digest: String::new(),
     };
     let conclusion =
-        publication_protocol::driver::reconcile::reconcile(request, &mut tracker, &all, || None, |_| {})
-            .await;
+        publication_protocol::driver::one_pass::reconcile(request, &mut tracker, &all, || None, |_| {}).await;
     (tracker, Some(conclusion.report))
 }

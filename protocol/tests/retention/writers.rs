@@ -3,8 +3,8 @@
 use super::{DAY_MS, assert_tables, code, intent, listed, put, upkeep_of, world};
 use crate::support::build::{self, CANDIDATE, NEW, OLD, TARGET};
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
+use crate::support::many_runs::number;
 use crate::support::ports::{Worker, give_way};
-use crate::support::proof::number;
 use crate::support::run::until_end;
 use crate::support::world::World;
 use futures::FutureExt;
@@ -16,9 +16,9 @@ use publication_protocol::admission::preflight::drop_limit::{RetainedSize, Retai
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::admission::writes::{LastWrite, Numbering};
 use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::one_pass::reconcile;
 use publication_protocol::driver::ports::Processes;
 use publication_protocol::driver::publisher::{Ports, Request};
-use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{End, ObjectState, Report, Requeue, Tracker, upkeep};
 use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::record::Retention;

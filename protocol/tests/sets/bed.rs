@@ -252,7 +252,7 @@ impl Set {
         };
         let object = ObjectState::default();
         let request = self.requests(world, &object).remove(0);
-        let conclusion = finish(publication_protocol::driver::reconcile::reconcile(
+        let conclusion = finish(publication_protocol::driver::one_pass::reconcile(
             request,
             &mut self.alone,
             &ports,

@@ -13,8 +13,8 @@ use publication_protocol::admission::distribution::{
 };
 use publication_protocol::admission::preflight::{Definition, DependentKind, PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::one_pass::reconcile;
 use publication_protocol::driver::publisher::{Ports, Request};
-use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::inventory::Inventory;

@@ -11,8 +11,8 @@ use publication_protocol::admission::checks::{
 };
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::one_pass::reconcile;
 use publication_protocol::driver::publisher::{Ports, Request};
-use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{Conclusion, ObjectState, Tracker};
 use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::record::Approval;

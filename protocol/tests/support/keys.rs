@@ -10,8 +10,8 @@ use publication_protocol::admission::checks::{
 };
 use publication_protocol::authority::Mutation;
 use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::one_pass::reconcile;
 use publication_protocol::driver::publisher::{Ports, Request};
-use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::set::{self, SetTracker};
 use publication_protocol::driver::{Conclusion, End, ObjectState, Tracker};
 use publication_protocol::observation::failure::ReadFailure;

@@ -4,8 +4,8 @@ use super::ports::Worker;
 use super::world::World;
 use futures::task::noop_waker;
 use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::one_pass::reconcile;
 use publication_protocol::driver::publisher::{Ports, Request, drive};
-use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{
     Conclusion, Driver, End, Memory, ObjectState, Report, Requeue, Retries, Tracker, history,
 };

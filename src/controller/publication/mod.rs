@@ -12,7 +12,7 @@ mod gate;
 mod input;
 mod log;
 mod owners;
-mod pass;
+mod perform;
 pub(crate) mod reconcile;
 mod report;
 mod reprobe;

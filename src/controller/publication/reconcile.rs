@@ -5,7 +5,7 @@ use super::report::{self, report};
 use super::reprobe::probe_cluster;
 use super::resolve::{Resolved, resolve};
 use super::scheduling::turns::wake_next;
-use super::{Context, expiry, log, pass};
+use super::{Context, expiry, log, perform};
 use crate::api::ClusterPublication;
 use crate::controller::approval::wake_approvals;
 use crate::environment::now;
@@ -74,7 +74,7 @@ impl Subject for Input {
     }
 
     async fn pass(&self, ctx: &Context, resolved: &[Resolved]) -> kube::Result<Conclusion> {
-        let mut conclusion = pass::run(self, ctx, &resolved[0]).await;
+        let mut conclusion = perform::run(self, ctx, &resolved[0]).await;
         report::fail_withdrawn(self, &mut conclusion);
         log::tell(&self.object, &conclusion.report);
         report(self, ctx, &resolved[0], &conclusion).await?;
@@ -212,7 +212,7 @@ async fn release_record(input: &Input, ctx: &Context) {
     let mut resolved = resolve(input, ctx).await;
     let Ok(operation) = &mut resolved.operation else { return };
     operation.intent.deleted = true;
-    if pass::run(input, ctx, &resolved).await.report.passed.contains(&Phase::Released) {
+    if perform::run(input, ctx, &resolved).await.report.passed.contains(&Phase::Released) {
         tracing::info!("released the Keeper record that this ended publication still held");
     }
 }

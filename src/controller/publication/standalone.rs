@@ -3,7 +3,7 @@
 use super::delay_rounds::DelayRounds;
 use super::input::Input;
 use super::resolve::{Operation, Resolved};
-use super::{pass, report, status};
+use super::{perform, report, status};
 use crate::api::{ClusterPublication, PublicationCluster};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, ReplicaCatalog};
 use crate::cluster_access::intent;
@@ -11,10 +11,10 @@ use crate::cluster_access::terms::terms;
 use crate::environment::{System, kube_now, now};
 use publication_protocol::driver::Tracker;
 use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::one_pass::reconcile;
 use publication_protocol::driver::ports::{ControlTable, Environment, Owners};
 use publication_protocol::driver::publisher::Ports;
 use publication_protocol::driver::rebuild::Request;
-use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::record::Owner;
 use publication_protocol::record::rebuild::rebuild_key;
 use publication_protocol::types::finding::Finding;
@@ -58,7 +58,7 @@ impl Publication {
             owners: &OnlyOwner,
             environment: &System,
         };
-        let mut request = pass::request(&input, &operation, &DelayRounds::default());
+        let mut request = perform::request(&input, &operation, &DelayRounds::default());
         let record = ports.control.read_all(&rebuild_key(rebuild.root, &rebuild.names)).await;
         let conclusion =
             match request.intent.terms.read_rebuild(&operation.intent.owner, &rebuild.names, &record) {

@@ -11,7 +11,7 @@
 //! `in_set/` stops the driver of a set's table until the other tables have come as far.
 //!
 //! A stage owns what it needs when its call is answered, and returns what happens next (`stage.rs`). What outlives a stage is
-//! in `pass.rs`. [`Driver`] only routes.
+//! in `pass_state.rs`. [`Driver`] only routes.
 //!
 //! `Clone + Hash` (the permit leaves by value inside the call that sends its statement and is never part of the state), so that a
 //! model checker can run exactly this code.
@@ -22,7 +22,7 @@ mod dispatch;
 mod in_set;
 mod observe;
 pub(crate) mod outcome;
-mod pass;
+mod pass_state;
 mod repair;
 mod stage;
 
@@ -48,7 +48,7 @@ use crate::driver::{Memory, Requeue, record_read};
 use admit::prepare;
 use dispatch::record_write::After;
 use observe::Observing;
-pub(crate) use pass::Pass;
+pub(crate) use pass_state::Pass;
 pub(crate) use stage::Stage;
 use stage::{Ending, Then};
 

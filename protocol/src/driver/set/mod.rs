@@ -75,7 +75,7 @@ pub fn check(tables: &[&Names]) -> Result<(), Finding> {
     Ok(())
 }
 
-/// Runs one pass for a set, like [`super::reconcile::reconcile`] for a publication. The tables are of one cluster and root.
+/// Runs one pass for a set, like [`super::one_pass::reconcile`] for a publication. The tables are of one cluster and root.
 ///
 /// [`Owners::witness`] is called for the first of `tables` only, and approvals are taken from its terms. `written` gets the
 /// position of the table too.

@@ -1,7 +1,7 @@
 //! Reconciles a PublicationSet. Each table goes through the steps of a ClusterPublication. The protocol's coordinator makes one
 //! pass for all tables, and one status shows the result.
 
-mod pass;
+mod perform;
 mod report;
 pub(crate) mod status;
 
@@ -64,7 +64,7 @@ impl Subject for SetInput {
     }
 
     async fn pass(&self, ctx: &Context, resolved: &[Resolved]) -> kube::Result<Conclusion> {
-        let mut conclusion = pass::run(self, ctx, resolved).await;
+        let mut conclusion = perform::run(self, ctx, resolved).await;
         for concluded in conclusion.tables.iter_mut().chain([&mut conclusion.set]) {
             super::report::fail_withdrawn(&self.whole, concluded);
         }

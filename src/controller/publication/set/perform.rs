@@ -6,7 +6,7 @@ use crate::cluster_access::credentials::connect;
 use crate::controller::aftermath::withhold_success;
 use crate::controller::publication::Context;
 use crate::controller::publication::owners::is_gone;
-use crate::controller::publication::pass::{account_for, hold, last_write, request, settle, start_checks};
+use crate::controller::publication::perform::{account_for, hold, last_write, request, settle, start_checks};
 use crate::controller::publication::resolve::{Operation, Resolved};
 use crate::environment::{System, kube_now, now};
 use crate::kubernetes::writes::apply_status_over;
