@@ -1,4 +1,45 @@
 //! The stages of a pass, and what each of them can return.
+//!
+//! A publication takes these stages from top to bottom. A pass can end in any of them. The next pass begins at `Opening`, and
+//! the phase in the Keeper record says where it goes on.
+//!
+//! ```text
+//!      Opening      reads the record; goes on at (1) if it is our PREPARED, and at (2) after a dispatch
+//!         |
+//!      Admitting    judges the tables and the cluster
+//!      Writing      takes the record: PREPARED                            Then::Take, After::Prepared
+//!         |
+//! (1)  Witnessing   writes the record's version into the status           Then::Prepared
+//!      QueueCheck   makes sure that the DDL queue can be read
+//!      LastCheck    reads the tables and the record once more
+//!      Writing      records the dispatch, which gives the permit          After::Dispatch
+//!      Sending      sends the EXCHANGE, once
+//!         |
+//! (2)  Observing    reads the DDL queue, the replicas and the record      Then::Observe
+//!      Looking      looks for late writes, before the old table is dropped or retained
+//!         |
+//!         +-- a result:  Writing stores it, and the pass ends             After::Stored
+//!         +-- a cleanup: QueueCheck, Writing, Sending, and back to (2)    After::Dispatch
+//! ```
+//!
+//! The cleanup renames the old table, and then drops it unless it is retained. The last result is COMPLETED.
+//!
+//! The other stages are detours:
+//!
+//! | from | stage | when |
+//! |---|---|---|
+//! | `Opening` | `AskingOwner`, `OtherSet` | another publication or a set holds the record |
+//! | `Opening` | `LookingBack` | the publication has completed before |
+//! | `Opening`, `Admitting` | `FirstLook` | the publication must wait, and notes which tables have the two names |
+//! | `Admitting` | `Confirming` | the tables look wrong, which a concurrent statement could explain |
+//! | `Admitting` | `Placing` | the candidate is not on the replicas that hold the target |
+//! | `Admitting` | `AdmittingGuest` | a set holds the table's record without publishing it |
+//! | before `Writing` | `Moving` | a retained table is renamed for a rollback, or expires |
+//! | before `Writing` or `Witnessing` | `Stopped` | a table waits for the other tables of its set |
+//! | before `Observing` | `Replacing` | the publication replaces partitions |
+//! | `Observing` | `RefusalCheck` | the server has refused the statement |
+//! | `Observing` | `NewTableCheck` | a repair is about to make the new table the target |
+//! | `Observing` | `Diagnosing` | a statement makes no progress |
 #![allow(clippy::large_enum_variant, reason = "a driver has one of each at a time")]
 
 use super::{After, End, Pass, PortAnswer, PortCall, Requeue, Tick};
