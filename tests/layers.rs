@@ -117,7 +117,7 @@ fn protocol_folders_import_only_earlier_ones() {
 #[test]
 fn drivers_import_only_earlier_ones() {
     let order = "ports intent diagnose drift due recreated cas moves Memory Requeue memory record_read standing loss examination verdict \
-                 placement Conclusion Driver End Gate Held Met ObjectState PortAnswer PortCall Progress Report Retries RetryStatus \
+                 placement Conclusion Driver End Gate Held SetConflicts ObjectState PortAnswer PortCall Progress Report Retries RetryStatus \
                  SetStage Tick Tracker troubled unwritten publication publisher set one_pass upkeep prune repair bootstrap rebuild";
     assert_order("protocol/src/driver", "crate::driver::", &Vec::from_iter(order.split(' ')));
 }

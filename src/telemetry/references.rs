@@ -22,7 +22,7 @@ impl ReferenceMetrics {
     /// One pass over a publication, or over a set with these tables.
     pub(crate) fn record(&self, whole: &Conclusion, tables: &[Conclusion]) {
         self.waits.inc_by(tables.iter().chain([whole]).any(Conclusion::waits_for_reference).into());
-        self.cleared(whole.met.reference_resets);
+        self.cleared(whole.conflicts.reference_resets);
     }
 
     pub(crate) fn cleared(&self, claims: u32) {

@@ -57,9 +57,13 @@ pub fn accepted(field: &str, lost: &BTreeSet<RootId>) -> Result<RootId, Finding>
     Err(Rule::B6.blocks(ErrorCode::AuthorityLost, message))
 }
 
-/// What is still to be given up after `root` was: the cluster's own root, or one of an unresolved object. A new root is
-/// drawn when each of them was named.
-pub fn all_given_up(root: RootId, known: Option<RootId>, others: &[(String, RootId)]) -> Result<(), Finding> {
+/// Blocks if the loss of another root than `root` is still to be accepted: that of an unfinished object, or the cluster's own.
+/// A new root is drawn only after `acceptAuthorityLoss` has named each of them.
+pub fn check_no_other_lost_root(
+    root: RootId,
+    known: Option<RootId>,
+    others: &[(String, RootId)],
+) -> Result<(), Finding> {
     let next = match others.first() {
         Some((object, shown)) => format!("{object} is unfinished and used another root, {shown}"),
         None => match known.filter(|known| *known != root) {

@@ -26,8 +26,8 @@ pub async fn reconcile<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Enviro
     tracker.retries.clone_from(&driver.pass.retries);
     if driver.pass.set.needs_set {
         let mut conclusion = Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
-        conclusion.met.reset += driver.pass.met.reset;
-        conclusion.met.reference_resets += driver.pass.met.reference_resets;
+        conclusion.conflicts.reset += driver.pass.conflicts.reset;
+        conclusion.conflicts.reference_resets += driver.pass.conflicts.reference_resets;
         return conclusion;
     }
     if report.held == Some(Held::Stopping) {

@@ -24,9 +24,9 @@ use crate::record::{Owner, VersionedRow};
 use crate::sql::parse::{Statement, TableName};
 use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 
-/// What is wanted beside a read of the tables.
+/// Further reads to send in the same request as a read of the tables.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Beside {
+pub struct ExtraReads {
     /// The running writes, which are read before the tables (N-2).
     pub activity: bool,
     /// A later step will need the creations of both tables. A catalog may leave them out.
@@ -37,7 +37,7 @@ pub struct Beside {
     pub stored_rows: bool,
 }
 
-/// The tables, and what was read beside them.
+/// The tables, and the answers to the [`ExtraReads`].
 #[derive(Debug, Default)]
 pub struct FirstReads {
     pub replicas: ReplicasAnswer,
@@ -87,7 +87,7 @@ pub trait Catalog {
     /// F, N-4: [`Self::replicas`] without the database's engine and the mutations, on which no replica's state depends.
     fn states(&self, ask: &ReplicasAsk) -> impl Future<Output = ReplicasAnswer> + Send;
     /// [`Self::replicas`] with further reads, in fewer requests.
-    fn first_reads(&self, ask: &ReplicasAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send;
+    fn first_reads(&self, ask: &ReplicasAsk, extra: &ExtraReads) -> impl Future<Output = FirstReads> + Send;
     /// What an admitted operation would run into later (B-4, B-7, B-9), each replica at its own endpoint.
     fn preflight(&self, ask: &PreflightAsk) -> impl Future<Output = PreflightAnswer> + Send;
     /// N-2, N-3: the writes in flight, each replica at its own endpoint.

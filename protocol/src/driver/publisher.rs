@@ -4,7 +4,7 @@ use crate::admission::{failing_queue, is_behind};
 use crate::driver::examination::Answer;
 use crate::driver::intent::Intent;
 use crate::driver::placement;
-use crate::driver::ports::{Beside, Catalog, ControlTable, Ddl, Environment, FirstReads, Owners};
+use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, ExtraReads, FirstReads, Owners};
 use crate::driver::{Driver, ObjectState, PortAnswer, PortCall, Report, Tick};
 use crate::observation::replicas::ReplicasAsk;
 use crate::sql::parse::TableName;
@@ -79,7 +79,7 @@ pub async fn drive(
         driver.pass.report.passed.iter().skip(known).copied().for_each(&written);
         answer = match call {
             PortCall::ReadRecord(key) => PortAnswer::Record(control.read_all(&key).await),
-            PortCall::Replicas { ask, beside } => replicas(catalog, &ask, &beside).await,
+            PortCall::Replicas { ask, extra } => replicas(catalog, &ask, &extra).await,
             PortCall::States(ask) => PortAnswer::Replicas {
                 replicas: catalog.states(&ask).await,
                 activity: None,
@@ -118,8 +118,8 @@ pub async fn drive(
     }
 }
 
-async fn replicas(catalog: &impl Catalog, ask: &ReplicasAsk, beside: &Beside) -> PortAnswer {
-    let FirstReads { replicas, activity, creations, preflight } = catalog.first_reads(ask, beside).await;
+async fn replicas(catalog: &impl Catalog, ask: &ReplicasAsk, extra: &ExtraReads) -> PortAnswer {
+    let FirstReads { replicas, activity, creations, preflight } = catalog.first_reads(ask, extra).await;
     let further = creations.map(Answer::Creations).into_iter().chain(preflight.map(Answer::Preflight));
     PortAnswer::Replicas { replicas, activity, further: further.collect() }
 }

@@ -78,7 +78,7 @@ where
     let mut report = drive(&mut driver, ports, &stopping, |_| {}).await;
     *remembered =
         Remembered { memory: report.memory.clone(), retries: driver.pass.retries.clone(), set, waits };
-    let reference_resets = driver.pass.met.reference_resets;
+    let reference_resets = driver.pass.conflicts.reference_resets;
     if let Some(membership) = driver.pass.extension.set.as_ref().filter(|_| driver.pass.set.needs_set) {
         let carried = Box::pin(carry((membership.id, intent), &mut remembered.set, ports, stopping)).await;
         // When the set has ended, the next pass looks at what the target retains.

@@ -268,7 +268,7 @@ impl Engine {
     fn data(&mut self, call: PortCall, origin: Origin) -> Result<CallData, String> {
         Ok(match call {
             PortCall::ReadRecord(_) => CallData::ReadRecord,
-            PortCall::Replicas { ask, beside } => CallData::Replicas { ask, with_activity: beside.activity },
+            PortCall::Replicas { ask, extra } => CallData::Replicas { ask, with_activity: extra.activity },
             PortCall::States(ask) => CallData::Replicas { ask, with_activity: false },
             PortCall::Examine(Read::Activity) => CallData::Activity,
             PortCall::Examine(Read::Creations(names)) => {

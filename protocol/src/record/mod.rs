@@ -217,9 +217,9 @@ pub struct Payload {
     pub inventory_digest: Digest,
     /// The replicas bound by PREPARED.
     pub inventory: Inventory,
-    /// What the target was; none = absent.
+    /// The old table of the first replica only, or none if there was no target. [`Record::tables_of`] gives each replica's.
     pub predecessor: Option<GenerationIdentity>,
-    /// What the target is to be.
+    /// The new table of the first replica only. [`Record::tables_of`] gives each replica's.
     pub desired: GenerationIdentity,
     /// Every dispatch, oldest first.
     pub dispatches: Vec<Dispatch>,

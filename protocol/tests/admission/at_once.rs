@@ -9,7 +9,7 @@ use futures::executor::block_on;
 use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::one_pass::reconcile;
-use publication_protocol::driver::ports::{Beside, FirstReads};
+use publication_protocol::driver::ports::{ExtraReads, FirstReads};
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::{End, ObjectState, Tracker};
 use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
@@ -33,8 +33,8 @@ impl FakeCatalog for Unordered {
         self.servers.preflight(ask).await
     }
 
-    async fn first_reads(&self, ask: &ReplicasAsk, beside: &Beside) -> FirstReads {
-        let Some(preflight) = &beside.preflight else { return self.reads_in_order(ask, beside).await };
+    async fn first_reads(&self, ask: &ReplicasAsk, extra: &ExtraReads) -> FirstReads {
+        let Some(preflight) = &extra.preflight else { return self.reads_in_order(ask, extra).await };
         let preflight = Some(self.servers.preflight(preflight).await);
         let mut found =
             FirstReads { replicas: self.servers.replicas(ask).await, preflight, ..FirstReads::default() };

@@ -262,9 +262,9 @@ fn the_claim_of_a_dead_child_is_waited_for_and_then_cleared() {
     drop(dead);
     let mut parent = t.object(PARENT, &[1], None);
     let waiting = pass(&t, &mut parent);
-    assert_eq!((waiting.waits_for_reference(), waiting.met.reference_resets), (true, 0));
+    assert_eq!((waiting.waits_for_reference(), waiting.conflicts.reference_resets), (true, 0));
     t.world.advance(61_000);
-    assert_eq!(pass(&t, &mut parent).met.reference_resets, 1);
+    assert_eq!(pass(&t, &mut parent).conflicts.reference_resets, 1);
     published(&t, parent);
 }
 

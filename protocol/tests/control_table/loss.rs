@@ -7,7 +7,9 @@ use crate::support::world::World;
 use futures::executor::block_on;
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::loss::{Borne, Relying, accepted, all_given_up, is_lost, may_end};
+use publication_protocol::driver::loss::{
+    Borne, Relying, accepted, check_no_other_lost_root, is_lost, may_end,
+};
 use publication_protocol::driver::ports::ControlTable;
 use publication_protocol::observation::queue::{ExceptionText, QueueRow};
 use publication_protocol::record::VersionedRow;
@@ -64,7 +66,7 @@ fn only_the_lost_root_is_accepted() {
 fn each_lost_root_is_given_up_by_its_own_name() {
     let (own, older) = (root(), RootId::draw(&random(3)));
     let lost = BTreeSet::from([own, older]);
-    let left = |root, others: &[(String, RootId)]| all_given_up(root, Some(own), others);
+    let left = |root, others: &[(String, RootId)]| check_no_other_lost_root(root, Some(own), others);
     let older_object = [("shop/orders".to_owned(), older)];
     // The cluster's own root first, then the older one: or the other way round.
     assert_eq!(accepted(&own.to_string(), &lost), Ok(own));
@@ -73,7 +75,7 @@ fn each_lost_root_is_given_up_by_its_own_name() {
     assert_eq!(accepted(&older.to_string(), &lost), Ok(older));
     assert!(refused(left(older, &[])).contains(&own.to_string()), "nobody accepted the cluster's own");
     assert_eq!(left(own, &[]), Ok(()));
-    assert_eq!(all_given_up(older, None, &[]), Ok(()), "the cluster's object was made anew");
+    assert_eq!(check_no_other_lost_root(older, None, &[]), Ok(()), "the cluster's object was made anew");
 }
 
 // proves: B-6

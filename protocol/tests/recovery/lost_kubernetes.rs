@@ -43,7 +43,7 @@ fn a_swap_of_a_lost_cluster_is_finished_once_its_record_has_stood_still() {
     let waiting = again.pass();
     let told = &waiting.report.findings[0].message;
     assert!(told.contains("an earlier object with this name in another Kubernetes cluster"), "{told}");
-    assert!(waiting.met.waited_for.is_some() && !told.contains("ns/pub"), "{told}");
+    assert!(waiting.conflicts.waited_for.is_some() && !told.contains("ns/pub"), "{told}");
 
     for _ in 0..2 {
         assert!(matches!(again.keep_up().report.requeue, Requeue::AfterMs(ms) if ms <= SET_STANDSTILL_MS));

@@ -34,13 +34,13 @@ fn a_publication_aborts_an_undecided_set_only_after_watching_it() {
         for pause in [SET_STANDSTILL_MS - 1_000, 1_000] {
             let waiting = other.pass_alone(&world).unwrap();
             assert_eq!(waiting.report.findings[0].code, ErrorCode::AuthorityConflict);
-            assert_eq!((waiting.met.waited_for, waiting.met.reset), (Some(guest(target)), 0));
+            assert_eq!((waiting.conflicts.waited_for, waiting.conflicts.reset), (Some(guest(target)), 0));
             assert!(bed::all_prepared(&world));
             world.advance(pause);
         }
         let done = other.pass_alone(&world).unwrap();
         assert_eq!(
-            (done.report.end, done.met.reset, world.at(target)),
+            (done.report.end, done.conflicts.reset, world.at(target)),
             (End::Succeeded, 1, vec![Some(50); 2])
         );
 
@@ -136,7 +136,7 @@ fn an_operator_waits_for_the_second_attempt_of_another_and_then_aborts_it() {
 
     bed::kill_when(&world, &mut dying, bed::all_prepared);
     let waiting = other.pass(&world).unwrap().set;
-    assert!(waiting.met.yields && bed::all_prepared(&world), "{:?}", waiting.report.findings);
+    assert!(waiting.conflicts.yields && bed::all_prepared(&world), "{:?}", waiting.report.findings);
     assert_eq!((other.run(&world).set.report.end, live(&world)), (End::Succeeded, NEW));
 }
 

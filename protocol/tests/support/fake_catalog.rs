@@ -8,7 +8,7 @@ use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Sca
 use publication_protocol::admission::lost_inserts::{LostInserts, LostInsertsAsk};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
-use publication_protocol::driver::ports::{Beside, FirstReads};
+use publication_protocol::driver::ports::{ExtraReads, FirstReads};
 use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::partitions::{PartitionAnswer, PartitionAsk};
@@ -35,14 +35,18 @@ pub trait FakeCatalog: Sync {
         }
     }
 
-    fn first_reads(&self, ask: &ReplicasAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send {
-        self.reads_in_order(ask, beside)
+    fn first_reads(&self, ask: &ReplicasAsk, extra: &ExtraReads) -> impl Future<Output = FirstReads> + Send {
+        self.reads_in_order(ask, extra)
     }
 
     /// Leaves every read that it may to the driver.
-    fn reads_in_order(&self, ask: &ReplicasAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send {
+    fn reads_in_order(
+        &self,
+        ask: &ReplicasAsk,
+        extra: &ExtraReads,
+    ) -> impl Future<Output = FirstReads> + Send {
         async {
-            let activity = if beside.activity { Some(self.activity().await) } else { None };
+            let activity = if extra.activity { Some(self.activity().await) } else { None };
             FirstReads { replicas: self.replicas(ask).await, activity, creations: None, preflight: None }
         }
     }
@@ -126,7 +130,7 @@ macro_rules! catalog_port {
                 catalog_port! { @forward
                     replicas(ask: &replicas::ReplicasAsk) -> replicas::ReplicasAnswer;
                     states(ask: &replicas::ReplicasAsk) -> replicas::ReplicasAnswer;
-                    first_reads(ask: &replicas::ReplicasAsk, beside: &ports::Beside) -> ports::FirstReads;
+                    first_reads(ask: &replicas::ReplicasAsk, extra: &ports::ExtraReads) -> ports::FirstReads;
                     preflight(ask: &preflight::PreflightAsk) -> preflight::PreflightAnswer;
                     activity() -> activity::ActivityAnswer;
                     layouts(ask: &distribution::LayoutAsk) -> distribution::LayoutAnswer;

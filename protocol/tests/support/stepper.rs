@@ -40,8 +40,8 @@ impl Stepper {
         let worker = &self.worker;
         match call {
             PortCall::ReadRecord(key) => PortAnswer::Record(block_on(worker.read_all(&key))),
-            PortCall::Replicas { ask, beside } => {
-                let FirstReads { replicas, activity, .. } = block_on(worker.first_reads(&ask, &beside));
+            PortCall::Replicas { ask, extra } => {
+                let FirstReads { replicas, activity, .. } = block_on(worker.first_reads(&ask, &extra));
                 PortAnswer::Replicas { replicas, activity, further: Vec::new() }
             }
             PortCall::States(ask) => tables_read(block_on(worker.states(&ask))),

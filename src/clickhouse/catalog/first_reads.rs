@@ -11,7 +11,7 @@ use futures::join;
 use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::preflight::PreflightAsk;
-use publication_protocol::driver::ports::{Beside, Catalog, FirstReads};
+use publication_protocol::driver::ports::{Catalog, ExtraReads, FirstReads};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::replicas::{ReplicaAnswer, ReplicasAnswer, ReplicasAsk};
 use std::time::{Duration, Instant};
@@ -21,10 +21,10 @@ const LAST_WRITES_VALID: Duration = Duration::from_millis(500);
 
 impl ReplicaCatalog {
     /// Reads the running writes, then the tables, and then their rows together with their last writes.
-    pub(super) async fn in_order(&self, ask: &ReplicasAsk, beside: &Beside) -> FirstReads {
+    pub(super) async fn in_order(&self, ask: &ReplicasAsk, extra: &ExtraReads) -> FirstReads {
         let mut found =
-            FirstReads { activity: self.activity_if_wanted(beside).await, ..FirstReads::default() };
-        if !beside.creations {
+            FirstReads { activity: self.activity_if_wanted(extra).await, ..FirstReads::default() };
+        if !extra.creations {
             found.replicas = self.replicas(ask).await;
             return found;
         }
@@ -63,13 +63,13 @@ impl ReplicaCatalog {
     pub(super) async fn all_at_once(
         &self,
         ask: &ReplicasAsk,
-        beside: &Beside,
+        extra: &ExtraReads,
         preflight: &PreflightAsk,
     ) -> FirstReads {
         let (activity, (replicas, failures), creations, preflight) = join!(
-            self.activity_if_wanted(beside),
-            self.connection.at_each(|endpoint| self.counted_at_once(endpoint, ask, beside)),
-            self.creations_if_wanted(ask, beside),
+            self.activity_if_wanted(extra),
+            self.connection.at_each(|endpoint| self.counted_at_once(endpoint, ask, extra)),
+            self.creations_if_wanted(ask, extra),
             self.read_preflight(preflight),
         );
         FirstReads {
@@ -84,11 +84,11 @@ impl ReplicaCatalog {
         &self,
         endpoint: &Endpoint,
         ask: &ReplicasAsk,
-        beside: &Beside,
+        extra: &ExtraReads,
     ) -> Result<ReplicaAnswer, ReadFailure> {
         let (look, counts) = join!(
             replicas::look(&self.connection, endpoint, ask, Depth::Whole),
-            self.count_in_stack(endpoint, ask, beside.stored_rows),
+            self.count_in_stack(endpoint, ask, extra.stored_rows),
         );
         self.replica(endpoint, ask, look?.1, &counts?).await
     }
@@ -117,13 +117,13 @@ impl ReplicaCatalog {
         }
     }
 
-    async fn activity_if_wanted(&self, beside: &Beside) -> Option<ActivityAnswer> {
-        OptionFuture::from(beside.activity.then(|| activity::read(&self.connection))).await
+    async fn activity_if_wanted(&self, extra: &ExtraReads) -> Option<ActivityAnswer> {
+        OptionFuture::from(extra.activity.then(|| activity::read(&self.connection))).await
     }
 
-    async fn creations_if_wanted(&self, ask: &ReplicasAsk, beside: &Beside) -> Option<Creations> {
+    async fn creations_if_wanted(&self, ask: &ReplicasAsk, extra: &ExtraReads) -> Option<Creations> {
         let names = replicas::names(ask);
-        let read = beside.creations.then(|| creations::read(&self.connection, &ask.database, &names));
+        let read = extra.creations.then(|| creations::read(&self.connection, &ask.database, &names));
         OptionFuture::from(read).await
     }
 }

@@ -44,7 +44,7 @@ use publication_protocol::admission::lost_inserts::{LostInserts, LostInsertsAsk}
 use publication_protocol::admission::preflight::drop_limit::RetainedSizes;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
-use publication_protocol::driver::ports::{Beside, Catalog, FirstReads};
+use publication_protocol::driver::ports::{Catalog, ExtraReads, FirstReads};
 use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::TableFact;
@@ -276,10 +276,10 @@ impl Catalog for ReplicaCatalog {
         }
     }
 
-    async fn first_reads(&self, ask: &ReplicasAsk, beside: &Beside) -> FirstReads {
-        match &beside.preflight {
-            Some(preflight) => self.all_at_once(ask, beside, preflight).await,
-            None => self.in_order(ask, beside).await,
+    async fn first_reads(&self, ask: &ReplicasAsk, extra: &ExtraReads) -> FirstReads {
+        match &extra.preflight {
+            Some(preflight) => self.all_at_once(ask, extra, preflight).await,
+            None => self.in_order(ask, extra).await,
         }
     }
 

@@ -47,7 +47,7 @@ pub(super) fn is_no_news(input: &Input, resolved: &Resolved, conclusion: &Conclu
     // Waiting for the cluster's next examination says nothing about what blocked the object.
     let still_blocked =
         resolved.cluster_unexamined && end == End::Waiting && input.status.outcome == Some(Outcome::Blocked);
-    end == End::Gone || still_pending || still_blocked || (conclusion.met.yields && end == End::Waiting)
+    end == End::Gone || still_pending || still_blocked || (conclusion.conflicts.yields && end == End::Waiting)
 }
 
 pub(super) fn facts<'a>(

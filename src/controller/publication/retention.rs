@@ -12,7 +12,7 @@ const HEAD_START_MS: u64 = 10_000;
 pub(super) fn tell_upkeep(input: &Input, ctx: &Context, conclusion: &Conclusion) {
     let (object, extension) = (&input.object, &conclusion.extension);
     // S-4, Q-1: the operation that holds this record may have lost its object.
-    if let Some(held) = conclusion.met.waited_for.clone() {
+    if let Some(held) = conclusion.conflicts.waited_for.clone() {
         ctx.shared.agenda.look_after(input.cluster.clone(), (held.database, held.table), HEAD_START_MS);
     }
     // A rollback that ends without an answer from ClickHouse may leave its table under the candidate name.

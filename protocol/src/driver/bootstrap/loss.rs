@@ -8,7 +8,7 @@ use super::{
 };
 use crate::driver::Tick;
 use crate::driver::intent::Intent;
-use crate::driver::loss::{Borne, Relying, accepted, all_given_up, ended, is_lost, may_end};
+use crate::driver::loss::{Borne, Relying, accepted, check_no_other_lost_root, ended, is_lost, may_end};
 use crate::observation::queue::QueueRow;
 use crate::observation::unread::read_failure;
 use crate::sql::parse::TableName;
@@ -92,7 +92,7 @@ impl Bootstrap {
             (Err(finding), _) if finding.code == ErrorCode::InternalInvariant => Err(finding),
             (Err(finding), Table::Gone) => Err(about_the_table(finding)),
             (Ok(Outcome::Done(loss)), Table::Gone) => {
-                all_given_up(loss.root, self.task.root, &loss.others)?;
+                check_no_other_lost_root(loss.root, self.task.root, &loss.others)?;
                 self.choose_root(tick)
             }
             // The other publications can still use the table.

@@ -10,7 +10,7 @@ use crate::authority::refusal::Refusal;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
 use crate::driver::examination::{Answer, Read};
 use crate::driver::placement;
-use crate::driver::ports::{Beside, Order, SendOutcome};
+use crate::driver::ports::{ExtraReads, Order, SendOutcome};
 use crate::observation::backlog::Backlog;
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
@@ -28,7 +28,7 @@ pub enum PortCall {
     /// Reads tables on every replica.
     Replicas {
         ask: ReplicasAsk,
-        beside: Beside,
+        extra: ExtraReads,
     },
     /// Reads only as much of the tables as shows what a statement has done. The answer is `Replicas`.
     States(ReplicasAsk),
@@ -65,7 +65,7 @@ pub enum PortCall {
 
 impl PortCall {
     pub(crate) fn replicas(ask: ReplicasAsk) -> Self {
-        Self::Replicas { ask, beside: Beside::default() }
+        Self::Replicas { ask, extra: ExtraReads::default() }
     }
 }
 

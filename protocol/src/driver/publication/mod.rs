@@ -31,7 +31,7 @@ pub(crate) use dispatch::record_write::unwritten;
 #[cfg(test)]
 pub(crate) use in_set::gates::gates;
 pub(crate) use in_set::gates::{Gate, SetStage};
-pub use in_set::other_set::Met;
+pub use in_set::other_set::SetConflicts;
 pub use outcome::conclusion::Conclusion;
 pub use outcome::drop_retry::{AcceptedRetry, RetryStatus};
 pub use outcome::object::{ObjectState, WaitedFor};

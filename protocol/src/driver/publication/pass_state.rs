@@ -1,7 +1,7 @@
 //! What the stages of a pass share: the request, the record as it was last seen, and the report so far.
 
 use super::record_read::{self, StoredRead};
-use super::{End, Memory, Met, PortCall, Progress, Report, Retries, Tick};
+use super::{End, Memory, PortCall, Progress, Report, Retries, SetConflicts, Tick};
 use crate::authority::control_table::ControlTableSeen;
 use crate::authority::read::AuthorityRead;
 use crate::driver::due::Upkeep;
@@ -43,7 +43,7 @@ pub(crate) struct Pass {
     pub(super) delay: Delay,
     pub(crate) set: InSet,
     pub(crate) report: Report,
-    pub(crate) met: Met,
+    pub(crate) conflicts: SetConflicts,
     pub(crate) repair: Progress,
     /// Verified writes that are not phases of the publication.
     pub(crate) move_writes: usize,
@@ -68,7 +68,7 @@ impl Pass {
             delay: Delay::default(),
             set: InSet::default(),
             report: Report::of_nothing(End::Waiting, Vec::new()),
-            met: Met::default(),
+            conflicts: SetConflicts::default(),
             repair: Progress::default(),
             move_writes: 0,
         }

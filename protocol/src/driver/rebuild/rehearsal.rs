@@ -11,7 +11,7 @@ use super::survey::{Background, Survey};
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;
-use crate::driver::ports::{Beside, Catalog};
+use crate::driver::ports::{Catalog, ExtraReads};
 use crate::observation::replicas::ReplicasAnswer;
 use crate::observation::unread::read_failures;
 use crate::record::rebuild::Rebuild;
@@ -81,8 +81,8 @@ pub(super) async fn time_the_seal(
     let snapshot = comparer.before_the_pause(run, &survey.method, copy).await?;
     let (port, names) = (run.port, &run.record.names);
     let (ask, preflight) = (admission_ask(names), Some(PreflightAsk::of(names, String::new(), None)));
-    let beside = Beside { preflight, stored_rows: true, ..Beside::default() };
-    let replicas = port.catalog().first_reads(&ask, &beside).await.replicas;
+    let extra = ExtraReads { preflight, stored_rows: true, ..ExtraReads::default() };
+    let replicas = port.catalog().first_reads(&ask, &extra).await.replicas;
     check_replicas(&run.record, &Pair::all(names, &snapshot)?, &replicas)?;
     Ok(port.now().boot_ms - begun_ms)
 }

@@ -4,7 +4,7 @@ use super::SetTracker;
 use super::coordinator::{Outcome, Role};
 use super::pass::{Pass, Table};
 use crate::driver::{
-    Conclusion, End, Held, Memory, Met, ObjectState, Report, Requeue, RetryStatus, Tick, troubled,
+    Conclusion, End, Held, Memory, ObjectState, Report, Requeue, RetryStatus, SetConflicts, Tick, troubled,
 };
 use crate::record::{Ending, SetEnding};
 use crate::types::canonical::Digest;
@@ -94,16 +94,16 @@ impl Pass {
         let passed =
             self.tables.iter().filter_map(|table| table.driver.as_ref()).map(|d| d.pass.report.passed.len());
         let writes = self.writes + moves + passed.sum::<usize>();
-        let mut met = Met::default();
-        met.waited_for = all.iter().find_map(|table| table.met.waited_for.clone());
-        met.reset = all.iter().map(|table| table.met.reset).sum();
-        met.reference_resets = all.iter().map(|table| table.met.reference_resets).sum();
-        let conflicts =
+        let mut conflicts = SetConflicts::default();
+        conflicts.waited_for = all.iter().find_map(|table| table.conflicts.waited_for.clone());
+        conflicts.reset = all.iter().map(|table| table.conflicts.reset).sum();
+        conflicts.reference_resets = all.iter().map(|table| table.conflicts.reference_resets).sum();
+        let is_held =
             |at: usize| all[at].report.findings.iter().any(|it| it.code == ErrorCode::AuthorityConflict);
-        met.guest_is_held = (0..all.len()).any(|at| self.role(at) == Role::Guest && conflicts(at));
+        conflicts.guest_is_held = (0..all.len()).any(|at| self.role(at) == Role::Guest && is_held(at));
 
         let lost = |it: &Finding| it.code == ErrorCode::CasConflict && !it.is_about(Rule::C14);
-        met.yields = report.end == End::Waiting && report.findings.iter().any(lost);
+        conflicts.yields = report.end == End::Waiting && report.findings.iter().any(lost);
         all.truncate(asked.len());
         for table in &mut all {
             table.report.findings.extend(self.finding.clone());
@@ -114,7 +114,7 @@ impl Pass {
         }
         let extension = shown.as_ref().map(|stored| stored.record.extension.clone());
         let mut conclusion = SetConclusion::of(&objects, Report { stored: shown, ..report }, all);
-        (conclusion.set.extension, conclusion.set.met) = (extension.unwrap_or_default(), met);
+        (conclusion.set.extension, conclusion.set.conflicts) = (extension.unwrap_or_default(), conflicts);
         (conclusion.approval_digest, conclusion.writes) = (self.approval_digest, writes);
         self.tracker.tables = self.tables.into_iter().map(|table| (table.name, table.tracker)).collect();
         (conclusion, self.tracker)

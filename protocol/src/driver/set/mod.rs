@@ -123,7 +123,12 @@ pub(super) async fn reconcile_alone(
     let Report { end, findings, requeue, held, .. } = whole.report;
     own.move_writes = writes.saturating_sub(own.report.passed.len());
     own.report = Report { end, findings, requeue, held, ..own.report };
-    Conclusion { release_pending: whole.release_pending, waited_for: whole.waited_for, met: whole.met, ..own }
+    Conclusion {
+        release_pending: whole.release_pending,
+        waited_for: whole.waited_for,
+        conflicts: whole.conflicts,
+        ..own
+    }
 }
 
 /// `tables` is not empty.

@@ -33,7 +33,7 @@ const NO_ROLLBACK: &str = "somebody else has dropped or renamed the old table, s
 const AFTERWARDS: [ConditionType; 3] =
     [ConditionType::Dispatched, ConditionType::ReplicasCommitted, ConditionType::CleanedUp];
 
-/// The condition that a reason concerns before a dispatch.
+/// The status condition that shows this finding before the EXCHANGE is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Gate {
     Admitted,

@@ -14,7 +14,7 @@ use crate::admission::checks::Audit;
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::retention::is_emptied;
 use crate::driver::examination::{Answer, Examination, Examined, Facts, Purpose, Read, Topic, admission};
-use crate::driver::ports::Beside;
+use crate::driver::ports::ExtraReads;
 use crate::driver::publication::in_set::guest;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::record::StoredRecord;
@@ -72,7 +72,7 @@ impl Admitting {
             if pass.set.is_guest() {
                 return guest::admit(pass, self.stored);
             }
-            return Stage::Admitting(self).asks(call_for(read, beside_the_tables(pass, purpose)));
+            return Stage::Admitting(self).asks(call_for(read, extra_reads(pass, purpose)));
         }
         if self.facts.are_unordered && matches!(found.against.last(), Some((Topic::Tables, _))) {
             // Only reads in their order tell a wrong count from a replica that was still fetching (B-8).
@@ -131,14 +131,14 @@ pub(super) fn examination<'a>(
 }
 
 /// Most publications pass, so what the later steps need is read at once. The last check then reads the tables in order (D-1).
-fn beside_the_tables(pass: &Pass, purpose: Purpose) -> Beside {
+fn extra_reads(pass: &Pass, purpose: Purpose) -> ExtraReads {
     let Pass { intent, retries, .. } = pass;
     let terms = &intent.terms;
     // A rebuild deals with the writers itself (Y-6).
     let is_rebuild = terms.rebuild.is_some();
     let is_plain = terms.retention.restores.is_none() && !terms.partitions.apply();
     let at_once = is_plain && purpose == Purpose::Publish && !retries.reads_in_order;
-    Beside {
+    ExtraReads {
         activity: !is_rebuild,
         creations: at_once && (terms.refuses_stale || (terms.refuses_writes && !terms.is_filling())),
         preflight: at_once.then(|| PreflightAsk::of(&intent.names, String::new(), None)),
@@ -147,9 +147,9 @@ fn beside_the_tables(pass: &Pass, purpose: Purpose) -> Beside {
 }
 
 /// The call for a read of admission or of the last check.
-pub(super) fn call_for(read: Read, beside: Beside) -> PortCall {
+pub(super) fn call_for(read: Read, extra: ExtraReads) -> PortCall {
     match read {
-        Read::Replicas(ask) => PortCall::Replicas { ask, beside },
+        Read::Replicas(ask) => PortCall::Replicas { ask, extra },
         Read::Database(ask) => PortCall::Database(ask),
         other => PortCall::Examine(other),
     }

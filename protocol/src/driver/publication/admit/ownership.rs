@@ -114,7 +114,7 @@ fn foreign_record(pass: &mut Pass, stored: StoredRecord, missing: Option<Finding
     }
     if pass.is_foreign(&stored) {
         // Only the upkeep can finish it, and it may not know of this record yet.
-        pass.met.waited_for = Some(stored.record.target());
+        pass.conflicts.waited_for = Some(stored.record.target());
     }
     wait_for_holder(pass, &stored)
 }

@@ -3,7 +3,7 @@
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
 use crate::driver::examination::{Facts, LastSeen, Objection, last_check};
-use crate::driver::ports::Beside;
+use crate::driver::ports::ExtraReads;
 use crate::driver::publication::admit::{absence, add_reply, call_for, examination};
 use crate::driver::publication::{After, Pass, PortAnswer, Stage, Then, Tick};
 use crate::record::StoredRecord;
@@ -48,12 +48,12 @@ impl LastCheck {
             Err(Objection::Needs(read)) => {
                 // The last writes must be the last thing that is read.
                 facts.creations = None;
-                let beside = Beside {
+                let extra = ExtraReads {
                     activity: pass.intent.terms.rebuild.is_none(),
                     creations: pass.intent.terms.watches_writes(),
-                    ..Beside::default()
+                    ..ExtraReads::default()
                 };
-                Stage::LastCheck(Self::Tables { stored, facts }).asks(call_for(read, beside))
+                Stage::LastCheck(Self::Tables { stored, facts }).asks(call_for(read, extra))
             }
             Err(Objection::Unreadable(finding)) => finding.into(),
             Err(Objection::Changed(finding)) => Then::Release(stored, Some(finding)),

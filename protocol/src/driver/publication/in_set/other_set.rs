@@ -21,9 +21,9 @@ const WRITES_PER_PASS_MAX: u32 = 3;
 
 const SET_BACK: &str = "the target's Keeper record is held by a set whose records have lower versions than it has written. If this lasts, the control table was restored and must be replaced, see docs/operations/restores.md";
 
-/// What a pass met in the records that it wanted.
+/// The PublicationSets that this pass waited for or aborted, and its other conflicts over Keeper records.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub struct Met {
+pub struct SetConflicts {
     /// The target whose record a set or another Kubernetes cluster holds, if the pass waits for that.
     pub waited_for: Option<TableName>,
     /// Undecided sets that the pass has aborted (S-3).
@@ -52,7 +52,7 @@ impl OtherSet {
         missing: Option<&Finding>,
         tick: &Tick,
     ) -> Then {
-        if missing.is_some() || pass.met.writes >= WRITES_PER_PASS_MAX {
+        if missing.is_some() || pass.conflicts.writes >= WRITES_PER_PASS_MAX {
             return wait(pass, &stored);
         }
         let Some(first) = stored.record.extension.set.as_ref().and_then(|set| set.first.as_ref()) else {
@@ -81,9 +81,9 @@ impl OtherSet {
 
     /// Whoever has won the write, the next read shows whether the record is free.
     pub(crate) fn cleared(pass: &mut Pass, has_aborted: bool) -> Then {
-        pass.met.reset += u32::from(has_aborted);
+        pass.conflicts.reset += u32::from(has_aborted);
         if pass.set.is_guest() || !pass.extension.references.is_default() {
-            pass.met.reference_resets += u32::from(has_aborted);
+            pass.conflicts.reference_resets += u32::from(has_aborted);
         }
         Then::ReadRecord(Stage::Opening)
     }
@@ -99,7 +99,7 @@ fn judge_set(pass: &mut Pass, stored: StoredRecord, first: Option<&StoredRecord>
         (Some(Clearing::Abort), Some(first)) => clear(pass, first, true, tick),
         _ if is_committed && pass.upkeep.is_some() => carry_set(pass, stored, tick),
         _ if pass.upkeep.is_none() && is_set_back(&view, first_view.as_ref()) => {
-            pass.met.waited_for = Some(stored.record.target());
+            pass.conflicts.waited_for = Some(stored.record.target());
             ownership::wait_for(pass, Rule::S5.waits(ErrorCode::AuthorityConflict, SET_BACK))
         }
         _ => wait(pass, &stored),
@@ -115,7 +115,7 @@ fn has_stood_still(retries: &mut Retries, first: &StoredRecord, tick: &Tick) -> 
 }
 
 fn clear(pass: &mut Pass, stored: &StoredRecord, aborts: bool, tick: &Tick) -> Then {
-    pass.met.writes += 1;
+    pass.conflicts.writes += 1;
     pass.move_writes += 1;
     let released = Change::Release.apply(stored, tick.now);
     Writing::begin(pass, Some(stored), released, None, After::Cleared { aborts }, tick)
@@ -139,6 +139,6 @@ fn wait(pass: &mut Pass, stored: &StoredRecord) -> Then {
     if pass.upkeep.is_some() {
         return Then::end(End::Succeeded, vec![], Requeue::AfterMs(SET_STANDSTILL_MS));
     }
-    pass.met.waited_for = Some(stored.record.target());
+    pass.conflicts.waited_for = Some(stored.record.target());
     ownership::wait_for_holder(pass, stored)
 }

@@ -1,7 +1,9 @@
 //! The last decision of a pass: what becomes of the object, also when the record could not be read.
 
 use crate::admission::checks::Audit;
-use crate::driver::publication::{End, Met, ObjectState, Progress, Report, Requeue, RetryStatus, WaitedFor};
+use crate::driver::publication::{
+    End, ObjectState, Progress, Report, Requeue, RetryStatus, SetConflicts, WaitedFor,
+};
 use crate::record::Extension;
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::cause::FindingCause;
@@ -32,7 +34,7 @@ pub struct Conclusion {
     /// G-4: what the status must say about retries from now on.
     pub retry: RetryStatus,
     /// S-3: the sets that the pass waits for, or has aborted.
-    pub met: Met,
+    pub conflicts: SetConflicts,
     /// H-2: what the record says of a completed operation that no longer holds it.
     pub listed: Option<Box<crate::driver::recreated::Listed>>,
 }
@@ -49,7 +51,7 @@ impl Conclusion {
             release_pending: false,
             waited_for: None,
             retry: object.retry.clone(),
-            met: Met::default(),
+            conflicts: SetConflicts::default(),
             listed: None,
         };
         conclusion.let_undispatched_go(object);
@@ -78,7 +80,7 @@ impl Conclusion {
         let waits = |finding: &Finding| {
             finding.code == ErrorCode::AuthorityConflict && (is_other_side || finding.is_about(Rule::U3))
         };
-        self.met.guest_is_held || self.report.findings.iter().any(waits)
+        self.conflicts.guest_is_held || self.report.findings.iter().any(waits)
     }
 
     /// whether the pass has ended on what a change of the cluster looks like.

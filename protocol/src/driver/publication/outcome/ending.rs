@@ -79,7 +79,7 @@ impl Pass {
         conclusion.move_writes = self.move_writes;
         conclusion.audit.clone_from(&self.admission.audit);
         conclusion.repair = self.repair;
-        conclusion.met.clone_from(&self.met);
+        conclusion.conflicts.clone_from(&self.conflicts);
         conclusion.listed.clone_from(&self.admission.listed);
     }
 }

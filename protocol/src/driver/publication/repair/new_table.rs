@@ -8,7 +8,7 @@ use crate::admission::new_table::Place;
 use crate::admission::revalidation::Revalidation;
 use crate::authority::Write;
 use crate::driver::examination::writers;
-use crate::driver::ports::Beside;
+use crate::driver::ports::ExtraReads;
 use crate::driver::publication::{Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::observation::replicas::ReplicasAnswer;
 use crate::record::StoredRecord;
@@ -72,8 +72,8 @@ impl NewTableCheck {
         let call = match self.place() {
             // The writers are read before the first row count (N-2).
             Some(place) if self.reads < self.places.len() => {
-                let beside = Beside { activity: self.reads == 0, ..Beside::default() };
-                PortCall::Replicas { ask: place.ask(&record.payload.names), beside }
+                let extra = ExtraReads { activity: self.reads == 0, ..ExtraReads::default() };
+                PortCall::Replicas { ask: place.ask(&record.payload.names), extra }
             }
             Some(place) => PortCall::Contents(place.content_ask(&record.payload.names, checks)),
             None => {

@@ -89,7 +89,8 @@ impl PartSums {
         self.parts.values()
     }
 
-    /// Reads the parts that are not read yet for a while, and large ones in slices. It must [`follow`](Self::follow) the table first.
+    /// Checksums the remaining parts until the time is used up. Large parts are read in slices.
+    /// It must [`follow`](Self::follow) the table first.
     pub(in crate::driver::rebuild) async fn read(
         &mut self,
         reader: &Reader<'_, impl Statements + Rows>,

@@ -131,7 +131,7 @@ impl Summed {
             sum: Sum { rows: it.rows, hash: it.hash },
         };
         let has_seen_all = own.clone().map(|it| it.stored).sum::<u64>() == stored_rows;
-        has_seen_all.then(|| own.filter(|it| it.rows > 0).map(sum).collect())
+        has_seen_all.then(|| own.filter(|reading| reading.rows > 0).map(sum).collect())
     }
 }
 
