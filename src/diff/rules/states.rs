@@ -2,7 +2,7 @@
 
 use publication_protocol::sql::data_type::{Kind, Type};
 
-/// The result of each of these functions shows all that its state holds. So does that of a bitmap, which is its replicas.
+/// The result of each of these functions shows all that its state holds. So does that of a bitmap, which is its members.
 const SHOWN_BY_RESULT: [&str; 13] = [
     "count",
     "sum",
@@ -65,7 +65,7 @@ impl<'a> State<'a> {
             "groupBitmap" => return None,
             name if is_shown(name) || name.strip_suffix("Array").is_some_and(is_shown) => return None,
             "uniq" => set(&bytes, HASH_BYTES),
-            "uniqExact" => set(&bytes, self.replica_bytes()),
+            "uniqExact" => set(&bytes, self.member_bytes()),
             // The kind 3 is a HyperLogLog, in which the position of each byte counts.
             "uniqCombined" | "uniqCombined64" => format!(
                 r"if(position(substring({bytes}, 1, {}), '\x03') > 0, cityHash64({bytes}), {})",
@@ -87,7 +87,7 @@ impl<'a> State<'a> {
         }
     }
 
-    fn replica_bytes(&self) -> usize {
+    fn member_bytes(&self) -> usize {
         let [only] = self.arguments.as_slice() else { return LONG_HASH_BYTES };
         let bits = only.name.trim_start_matches(char::is_alphabetic).parse::<usize>().ok();
         match (only.name.as_str(), only.kind()) {
@@ -100,7 +100,7 @@ impl<'a> State<'a> {
     }
 }
 
-/// A set is stored as a header and then its replicas, in an order that depends on how it was filled. So it is cut up from its end.
-fn set(bytes: &str, replica_bytes: usize) -> String {
-    format!("cityHash64(arraySort(extractAll(hex(reverse({bytes})), '.{{1,{}}}')))", 2 * replica_bytes)
+/// A set is stored as a header and then its members, in an order that depends on how it was filled. So it is cut up from its end.
+fn set(bytes: &str, member_bytes: usize) -> String {
+    format!("cityHash64(arraySort(extractAll(hex(reverse({bytes})), '.{{1,{}}}')))", 2 * member_bytes)
 }

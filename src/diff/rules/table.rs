@@ -157,7 +157,7 @@ impl Column {
         Type::parse(&self.data_type).name == "AggregateFunction"
     }
 
-    /// Gives what is compared of a value of this column. That is the result of an aggregate state, or the replicas of a bitmap.
+    /// Gives what is compared of a value of this column. That is the result of an aggregate state, or the members of a bitmap.
     pub(in crate::diff) fn compared(&self, value: &str) -> String {
         State::of(&Type::parse(&self.data_type)).map_or_else(|| value.to_owned(), |it| it.result(value))
     }

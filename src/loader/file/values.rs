@@ -317,7 +317,7 @@ fn converted(field: &str, from: &str, to: &str) -> Reading {
         _ if source.name != "String" => None,
         "FixedString" => Some(format!("length({field}) <= {}", stored.arguments.join(""))),
         "Enum8" | "Enum16" => {
-            let names = stored.arguments.iter().filter_map(|replica| Some(replica.rsplit_once(" = ")?.0));
+            let names = stored.arguments.iter().filter_map(|member| Some(member.rsplit_once(" = ")?.0));
             Some(format!("{field} IN ({})", names.collect::<Vec<_>>().join(", ")))
         }
         "Array" => {
