@@ -37,13 +37,24 @@ pub struct Finding {
     pub cause: Option<FindingCause>,
     /// The risks that the author can accept in order to get past it.
     pub risks: BTreeSet<Risk>,
+    /// What the operator retries, if the message ends by saying that it does. A command does not retry, and words that itself.
+    pub retried: Option<String>,
 }
 
 impl Finding {
     /// Messages hold names that servers gave, and a name can be anything: they are kept in one bounded, printable line.
     pub fn new(severity: Severity, code: ErrorCode, rule: &'static str, message: impl Into<String>) -> Self {
         let message = printable(&message.into(), MESSAGE_BYTES_MAX);
-        Self { severity, code, rule, message, remedy: None, cause: None, risks: BTreeSet::new() }
+        Self {
+            severity,
+            code,
+            rule,
+            message,
+            remedy: None,
+            cause: None,
+            risks: BTreeSet::new(),
+            retried: None,
+        }
     }
 
     /// With what a person does about it. That replaces a cause, and the cause's remedy.
@@ -55,6 +66,11 @@ impl Finding {
     pub(crate) fn because(self, cause: impl Into<Option<FindingCause>>) -> Self {
         let Some(cause) = cause.into() else { return self };
         Self { remedy: Some(cause.remedy()), cause: Some(cause), ..self }
+    }
+
+    /// Says that the operator tries again. A finding that `inspect` can return must say it in this way.
+    pub(crate) fn retrying(self) -> Self {
+        Self { message: format!("{}; retrying", self.message), retried: Some(self.message), ..self }
     }
 
     /// With a risk that its message or its remedy offers.

@@ -171,7 +171,9 @@ pub(in crate::cli) async fn find(cluster: &Cluster, database: &str, target: &str
 
 /// Findings are worded for the operator, which tries again by itself. A command ends instead.
 fn as_final(mut finding: Finding) -> Finding {
-    finding.message = finding.message.replace("; retrying", "; run the command again");
+    if let Some(found) = finding.retried.take() {
+        finding.message = format!("{found}; run the command again");
+    }
     finding
 }
 

@@ -35,6 +35,7 @@ pub(super) struct Spelling {
 
 impl Spelling {
     /// For a type that has no empty value. The value is NULL for an empty text.
+    /// The first test asks whether the text is a value of the type at all.
     pub(super) fn parse(&self, text: &str, to: &Type) -> Option<Reading> {
         use data_type::Kind::{Date, DateTime, Decimal, Float, IPv4, Integer};
         if let Some(unit) = self.unix_time.filter(|_| matches!(to.kind(), Date | DateTime)) {

@@ -1,7 +1,7 @@
 //! Times that are written as a number since 1970. The author gives the unit, because the digits do not prove it.
 
 use super::text::{Spelling, bind, cast, matches};
-use super::values::{CORRECT, Field, Kind, Reading, Test};
+use super::values::{Field, Kind, Reading, Test};
 use super::{File, Header, refused};
 use crate::author::Result;
 use publication_protocol::sql::data_type::{self, Type};
@@ -112,9 +112,7 @@ impl Unit {
         let is_exact =
             format!("_time % toInt128('{step}') = 0 AND {} BETWEEN {least} AND {most}", steps("_time"));
         let mut as_number = number.tests;
-        for test in as_number.iter_mut().filter(|test| test.remedy == CORRECT) {
-            test.wrong = wrong.to_owned();
-        }
+        as_number.first_mut()?.wrong = wrong.to_owned();
         // One unit for all columns would put a column of seconds into the first weeks of 1970.
         if !self.is_named {
             let year = 365 * DAY * second;

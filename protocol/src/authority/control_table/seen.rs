@@ -57,8 +57,8 @@ pub(crate) fn under_root(root: RootId, read: &AuthorityRead) -> Result<(), Findi
     for (server, seen) in &read.control_tables {
         let Some(table) = &seen.table else {
             let replica = known(server, read);
-            let message = format!("{replica} did not return the control table's definition; retrying");
-            return Err(Rule::B5.waits(ErrorCode::AuthorityUnavailable, message));
+            let message = format!("{replica} did not return the control table's definition");
+            return Err(Rule::B5.waits(ErrorCode::AuthorityUnavailable, message).retrying());
         };
         if table.root != Some(root) {
             let message = format!(

@@ -151,10 +151,9 @@ pub async fn inspect(
     let running = running(record, ports.processes).await;
     let mut replicas = ports.catalog.replicas(&ask(name, record)).await;
     if agreed(name.root, &ports.control.read_all(&key).await)?.is_none_or(|again| again != stored) {
-        return Err(Rule::F.waits(
-            ErrorCode::CasConflict,
-            "the Keeper record changed while the operator read the replicas; retrying",
-        ));
+        return Err(Rule::F
+            .waits(ErrorCode::CasConflict, "the Keeper record changed while the operator read the replicas")
+            .retrying());
     }
     let deadlines_past = deadlines_past(record, deadlines, memory, now);
     let inventory = inventory(&name.cluster, name.declared_internal_replication, &replicas);
@@ -213,10 +212,12 @@ pub(super) fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&V
         return Err(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"));
     };
     if read.rows.iter().any(|(_, row)| row != first) {
-        return Err(Rule::C13.waits(
-            ErrorCode::AuthorityUnavailable,
-            "replicas returned different versions of the Keeper record; retrying",
-        ));
+        return Err(Rule::C13
+            .waits(
+                ErrorCode::AuthorityUnavailable,
+                "replicas returned different versions of the Keeper record",
+            )
+            .retrying());
     }
     Ok(first.as_ref())
 }
