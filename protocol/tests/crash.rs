@@ -3,7 +3,7 @@
 //! serve the new generation, and an end that is either COMPLETED or has a class and a code.
 
 use crate::support::build::{self, NEW, OLD, TARGET};
-use crate::support::many_runs::{number, on_every_core, write};
+use crate::support::many_runs::{number, on_every_core};
 use crate::support::ports::Worker;
 use crate::support::run::{begin, poll, until_quiet, until_quiet_with};
 use crate::support::world::{Execution, Fault, World};
@@ -215,9 +215,6 @@ fn every_crash_point_and_every_pair() {
     });
     let runs = all_hold(&plans) + awaits_hold();
     println!("{runs} crash point runs");
-    if wanted.is_some() {
-        write("crash", &serde_json::json!({"crash_point_runs": runs, "violations": 0}));
-    }
 }
 
 /// The future is dropped at each await: before a call, between its effect and its answer, between two replicas.

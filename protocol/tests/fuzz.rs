@@ -19,7 +19,7 @@ use rand_chacha::ChaCha8Rng;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use support::build::record_in;
-use support::many_runs::{number, on_every_core, write};
+use support::many_runs::{number, on_every_core};
 
 const BY_DEFAULT: u64 = 3_000;
 const CHUNK: u64 = 1_000;
@@ -47,9 +47,6 @@ fn fuzz(target: &'static str, check: impl Fn(&str, &mut ChaCha8Rng) -> bool + Sy
     .sum();
     println!("{target}: {wanted} executions, {accepted} accepted");
     assert!(accepted > 0, "{target}: every input was refused");
-    if number("FUZZ").is_some() {
-        write(&format!("fuzz-{target}"), &serde_json::json!({"fuzz_executions": wanted, "violations": 0}));
-    }
 }
 
 fn record_text(row: &RawRow) -> String {

@@ -11,7 +11,7 @@ mod support;
 
 use sim::run::{Simulation, Stats};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use support::many_runs::{number, on_every_core, write};
+use support::many_runs::{number, on_every_core};
 
 const SEEDS_BY_DEFAULT: u64 = 60;
 /// With so many, everything that can be reached is.
@@ -53,9 +53,6 @@ fn seeded_runs_keep_every_invariant_and_come_to_rest() {
         }
     }
     println!("{seeds} seeds, {failed} failed; {total:#?}");
-    if number("SEEDS").is_some() {
-        write("simulation", &serde_json::json!({"simulation_seeds": seeds, "violations": failed}));
-    }
     assert_eq!(failed, 0, "of {seeds} seeds");
     assert!(wanted > 0, "SEEDS must be at least 1");
     if seeds >= SEEDS_THAT_REACH_ALL {

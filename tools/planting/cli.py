@@ -1,23 +1,19 @@
 """Shows that the tests catch every bug in protocol/planted/.
 
 Applies all bugs to a copy of the repository in target/planted, each behind a run-time switch, and builds the protocol's
-tests once. For each bug, a test must fail with the switch on and pass with it off. A run of all bugs writes its figures
-to target/proof-report.json.
+tests once. For each bug, a test must fail with the switch on and pass with it off.
 """
 
 import argparse
-import json
 import sys
 import textwrap
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from planting.bugs import REQUIRED_RULES, ROOT, Bug, PlantingError, load
+from planting.bugs import ROOT, Bug, PlantingError, load
 from planting.build import build_tests, copy_tree
 from planting.patch import patched_files
 from planting.trial import CRASH_POINTS, LAYERS, Failure, Tests, satisfied
-
-REPORT = ROOT / "target" / "proof-report.json"
 
 
 def show(bug: Bug, failures: list[Failure]) -> None:
@@ -32,13 +28,6 @@ def show(bug: Bug, failures: list[Failure]) -> None:
     elif not bug.model and all(failure.test != bug.caught_by for failure in failures):
         print(f'       To make the next run faster, set caught_by = "{failures[0].test}" in {bug.file.relative_to(ROOT)}')
     sys.stdout.flush()
-
-
-def write_report(bugs: list[Bug]) -> None:
-    report = json.loads(REPORT.read_text(encoding="utf-8")) if REPORT.exists() else {}
-    rules = {rule: next(bug.name for bug in bugs if bug.rule == rule) for rule in REQUIRED_RULES}
-    report.update(planted=len(bugs), planted_caught=len(bugs), planted_rules=rules)
-    REPORT.write_text(json.dumps(report, indent=2, sort_keys=True) + "\n", encoding="utf-8")
 
 
 def count_missed(bugs: list[Bug], every_layer: bool) -> int:
@@ -85,11 +74,7 @@ def run(options: argparse.Namespace) -> int:
         print(f"all {len(bugs)} planted bugs apply")
         return 0
     copy_tree(patched)
-    if count_missed(chosen, options.every_layer):
-        return 1
-    if chosen == bugs:
-        write_report(bugs)
-    return 0
+    return 1 if count_missed(chosen, options.every_layer) else 0
 
 
 def main() -> int:

@@ -16,7 +16,6 @@ use publication_e2e::cluster::{Lane, PUBLISHER};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::membership::Discovered;
-use publication_e2e::paths::root;
 use publication_e2e::{Environment, Error, Options, Result, trial};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -40,7 +39,6 @@ fn main() {
     let mut arguments = Arguments::from_args();
     arguments.test_threads = Some(AT_ONCE);
     let seeds: Vec<u64> = std::env::var("CHAOS_SEEDS").map_or_else(|_| SEEDS.collect(), |text| parse(&text));
-    let whole = arguments.filter.is_none();
     let trials = seeds
         .into_iter()
         .map(|seed| {
@@ -52,19 +50,7 @@ fn main() {
             })
         })
         .collect();
-    let conclusion = libtest_mimic::run(&arguments, trials);
-    if whole {
-        write(conclusion.num_passed, conclusion.num_failed).expect("target/ is writable");
-    }
-    conclusion.exit();
-}
-
-/// For tools/proof-report.
-fn write(passed: u64, failed: u64) -> std::io::Result<()> {
-    let parts = root().join("target/proof-parts");
-    std::fs::create_dir_all(&parts)?;
-    let figures = json!({"chaos_runs": passed + failed, "violations": failed});
-    std::fs::write(parts.join("chaos.json"), figures.to_string())
+    libtest_mimic::run(&arguments, trials).exit();
 }
 
 /// `7`, or `1..40`.

@@ -2,7 +2,6 @@
 
 use publication_e2e::cluster::{ClickHouseCluster, Lane};
 use publication_e2e::keeper_server::KeeperServer;
-use publication_e2e::paths;
 use publication_e2e::workdir::WorkDir;
 use publication_operator::clickhouse::sql::statement;
 use publication_protocol::sql::parse::{Ddl, Statement, TableName, parse_statement};
@@ -143,10 +142,6 @@ async fn agree(name: &str, cluster: &ClickHouseCluster) {
         statements(cluster, names).await;
     }
     println!("{name}: {NAMES} names");
-    let parts = paths::root().join("target/proof-parts");
-    std::fs::create_dir_all(&parts).unwrap();
-    let figures = format!("{{\"quoted_names\": {NAMES}, \"violations\": 0}}");
-    std::fs::write(parts.join(format!("{name}.json")), figures).unwrap();
 }
 
 // proves: K01, D-3

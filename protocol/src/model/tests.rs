@@ -83,7 +83,7 @@ fn look(config: &Config, bounds: Bounds) -> Explored {
 fn configurations_are_exhausted() {
     match std::env::var("MODEL").as_deref() {
         Ok("all") => everything_is_reached(),
-        Ok("small") => write(&on_every_core(&light())),
+        Ok("small") => drop(on_every_core(&light())),
         Ok(wanted) => some(wanted),
         Err(_) => light().iter().for_each(|config| {
             check(config);
@@ -126,7 +126,6 @@ fn everything_is_reached() {
     ] {
         assert!(reached.contains(format!("verdict {verdict}").as_str()), "{verdict} was not reached");
     }
-    write(&explored);
     let peak = memory_mib("VmHWM:");
     assert!(peak <= PEAK_MIB_MAX, "{peak} MiB at the peak, {PEAK_MIB_MAX} allowed");
 }
@@ -162,21 +161,4 @@ fn on_every_core(all: &[Config]) -> Vec<Explored> {
         let workers: Vec<_> = (0..cores).map(|_| scope.spawn(take)).collect();
         workers.into_iter().flat_map(|worker| worker.join().expect("a configuration holds")).collect()
     })
-}
-
-/// `target/proof-report.json`, for CI and for readers.
-fn write(explored: &[Explored]) {
-    let configurations: Vec<serde_json::Value> = explored
-        .iter()
-        .map(|e| {
-            serde_json::json!({"name": e.name, "unique_states": e.unique_states, "exhausted": e.exhausted})
-        })
-        .collect();
-    let report = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/proof-report.json");
-    let known = std::fs::read(&report).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-    let mut all: serde_json::Map<String, serde_json::Value> = known.unwrap_or_default();
-    all.insert("configurations".into(), configurations.into());
-    all.insert("peak_rss_mib".into(), memory_mib("VmHWM:").into());
-    let text = serde_json::to_string_pretty(&all).expect("a map serialises");
-    std::fs::write(&report, text).expect("target/ is writable");
 }

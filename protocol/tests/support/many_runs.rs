@@ -1,14 +1,4 @@
-//! Figures for target/proof-report.json: each test that counts something writes a part, tools/proof-report merges.
-
-use serde_json::Value;
-use std::path::Path;
-
-/// `target/proof-parts/<name>.json`.
-pub fn write(name: &str, figures: &Value) {
-    let parts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/proof-parts");
-    std::fs::create_dir_all(&parts).expect("target/ is writable");
-    std::fs::write(parts.join(format!("{name}.json")), figures.to_string()).expect("target/ is writable");
-}
+//! For tests that make many runs: how many the environment asks for, and a way to spread them over the cores.
 
 /// A number from the environment.
 pub fn number(name: &str) -> Option<u64> {

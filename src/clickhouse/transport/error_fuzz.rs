@@ -110,12 +110,6 @@ fn bodies_with_exceptions() {
     }
     println!("http: {wanted} executions, {found} exceptions");
     assert!(found > 0);
-    if std::env::var_os("FUZZ").is_some() {
-        let parts = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/proof-parts");
-        std::fs::create_dir_all(&parts).unwrap();
-        let figures = format!("{{\"fuzz_executions\": {wanted}, \"violations\": 0}}");
-        std::fs::write(parts.join("fuzz-http.json"), figures).unwrap();
-    }
 }
 
 fn words(keeper: Option<KeeperError>) -> &'static str {
