@@ -13,48 +13,26 @@ fn ids() -> BTreeSet<&'static str> {
     all().iter().map(|rule| rule.id).collect()
 }
 
-/// Sections of the protocol and how many numbered rules each has; E, F and H have a table beside them.
+/// The protocol states a rule as `- **B-7** …`. E, F and H are its tables.
 #[test]
 fn every_rule_of_the_protocol_has_one_line() {
-    let sections = [
-        ("A", 8),
-        ("B", 12),
-        ("C", 15),
-        ("D", 6),
-        ("E", 2),
-        ("F", 3),
-        ("G", 7),
-        ("H", 4),
-        ("J", 5),
-        ("N", 10),
-        ("O", 3),
-        ("P", 7),
-        ("Q", 5),
-        ("R", 9),
-        ("S", 6),
-        ("T", 6),
-        ("U", 3),
-        ("V", 4),
-        ("W", 5),
-        ("X", 6),
-        ("Y", 21),
-    ];
-    let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();
-    wanted.extend(sections.iter().flat_map(|(s, count)| (1..=*count).map(move |n| format!("{s}-{n}"))));
-    assert_eq!(ids().into_iter().map(str::to_owned).collect::<BTreeSet<_>>(), wanted);
-    assert_eq!(all().len(), wanted.len(), "one line each");
+    let protocol = std::fs::read_to_string(root().join("docs/protocol.md")).unwrap();
+    let bold = protocol.lines().filter_map(|line| Some(line.strip_prefix("- **")?.split_once("**")?.0));
+    let mut stated = Vec::from_iter(bold.filter(is_id).chain(["E", "F", "H", "api"]));
+    let mut listed = Vec::from_iter(all().iter().map(|rule| rule.id));
+    stated.sort_unstable();
+    listed.sort_unstable();
+    assert_eq!(listed, stated);
+    assert_eq!(listed.len(), ids().len(), "two rules have the same id");
 }
 
-/// String literals that are a rule's id: `"B-7"`.
-fn cited(text: &str) -> Vec<&str> {
-    let is_id = |part: &&str| {
-        let (section, number) = part.split_once('-').unwrap_or((part, ""));
-        section.len() == 1
-            && section.chars().all(|c| c.is_ascii_uppercase())
-            && !number.is_empty()
-            && number.chars().all(|c| c.is_ascii_digit())
-    };
-    text.split('"').filter(is_id).collect()
+/// Whether it looks like `B-7`.
+fn is_id(text: &&str) -> bool {
+    let (section, number) = text.split_once('-').unwrap_or((text, ""));
+    section.len() == 1
+        && section.chars().all(|c| c.is_ascii_uppercase())
+        && !number.is_empty()
+        && number.chars().all(|c| c.is_ascii_digit())
 }
 
 #[test]
@@ -62,7 +40,7 @@ fn every_rule_that_a_finding_cites_has_a_line() {
     let (ids, mut seen) = (ids(), BTreeSet::new());
     for path in ["src", "protocol/src"].into_iter().flat_map(rust_files) {
         let text = std::fs::read_to_string(&path).unwrap();
-        for id in cited(&text) {
+        for id in text.split('"').filter(is_id) {
             assert!(ids.contains(id), "{}: {id} has no line in docs/reference/rules.md", path.display());
             seen.insert(id.to_owned());
         }
