@@ -24,7 +24,7 @@ use crate::record::{Owner, VersionedRow};
 use crate::sql::parse::{Statement, TableName};
 use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 
-/// Further reads to send in the same request as a read of the tables.
+/// Further reads to make in the same call as a read of the tables.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ExtraReads {
     /// The running writes, which are read before the tables (N-2).
