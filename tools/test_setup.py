@@ -69,7 +69,7 @@ class Setup(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="publication-setup-")))
         self.tools = self.root / ".tools"
         shutil.copytree(ROOT / "tools", self.root / "tools")
-        for name in ("Makefile", "Cargo.toml", ".python-version"):
+        for name in ("Makefile", "Cargo.toml", "rust-toolchain.toml", ".python-version"):
             shutil.copy(ROOT / name, self.root)
         self.mirror = self.enterContext(Mirror())
         threading.Thread(target=self.mirror.serve_forever, daemon=True).start()
@@ -162,7 +162,7 @@ class Setup(unittest.TestCase):
         (self.root / "tools/requirements/26.3.txt").write_text("")
         self.passes("lts")
         (self.root / "moved").mkdir()
-        for name in ("Cargo.toml", ".python-version", "tools", ".tools"):
+        for name in ("Cargo.toml", "rust-toolchain.toml", ".python-version", "tools", ".tools"):
             shutil.move(self.root / name, self.root / "moved")
         self.root /= "moved"
         self.passes("lts")

@@ -10,8 +10,6 @@ on:
   workflow_dispatch: {}
 permissions:
   contents: read
-env:
-  RUSTUP_TOOLCHAIN: 1.100.1
 jobs:
   e2e-kind:
     runs-on: ubuntu-24.04
@@ -30,7 +28,7 @@ jobs:
         with: {go-version: "1.27", cache: false}
       - uses: actions/setup-python@v5
         with: {python-version-file: .python-version}
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: rustup toolchain install
       - name: Choose the servers
         run: |
           sed -i 's/newTag: .*/newTag: "${{ matrix.clickhouse }}"/' kind/clickhouse/kustomization.yaml

@@ -8,8 +8,6 @@ on:
     tags: ['v*']
 permissions:
   contents: read
-env:
-  RUSTUP_TOOLCHAIN: 1.100.1
 jobs:
   test:
     uses: ./.github/workflows/test.yml
@@ -25,7 +23,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: rustup toolchain install
       - if: runner.os == 'Linux'
         run: tools/setup image && tools/static && cp target/image/publication-operator .
       - if: runner.os == 'macOS'

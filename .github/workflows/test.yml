@@ -15,14 +15,12 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    env:
-      RUSTUP_TOOLCHAIN: 1.100.1
     steps:
       - uses: actions/checkout@v4
         # The suite upgrade reads the releases from the history, and its length chooses the turn.
         with: {persist-credentials: false, fetch-depth: 0}
       # rustup is on the runner.
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - run: rustup toolchain install && rustup component add clippy rustfmt
       - uses: actions/setup-go@v5
         with: {go-version: "1.27", cache: false}
       - uses: actions/setup-python@v5
