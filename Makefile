@@ -63,7 +63,7 @@ demo: tools build
 
 test: prerequisites
 	@env -u E2E_FULL tools/test --setup $(ONLY)
-	@$(if $(ONLY)$(AREA),,tools/check-suites target/suites.ran tools/suites.expected)
+	@$(if $(ONLY)$(AREA),,tools/check-suites target/suites.ran default)
 
 test-oldest: prerequisites
 	@env -u E2E_FULL E2E_LINE=24.8 E2E_DEFAULT=1 tools/test --setup build acceptance
