@@ -38,7 +38,7 @@ pub struct Finding {
     /// The risks that the author can accept in order to get past it.
     pub risks: BTreeSet<Risk>,
     /// What the operator retries, if the message ends by saying that it does. A command does not retry, and words that itself.
-    pub retried: Option<String>,
+    pub retried: Option<Box<str>>,
 }
 
 impl Finding {
@@ -70,7 +70,7 @@ impl Finding {
 
     /// Says that the operator tries again. A finding that `inspect` can return must say it in this way.
     pub(crate) fn retrying(self) -> Self {
-        Self { message: format!("{}; retrying", self.message), retried: Some(self.message), ..self }
+        Self { message: format!("{}; retrying", self.message), retried: Some(self.message.into()), ..self }
     }
 
     /// With a risk that its message or its remedy offers.
