@@ -27,7 +27,7 @@ help:
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
 	  'make install     builds and pushes IMAGE=registry/name:tag, and installs the chart in the current context of kubectl' \
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
-	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, actionlint, and generated files' \
+	  'make lint        rustfmt, clippy, rustdoc, cargo-deny, ruff, mypy, shellcheck, actionlint, and generated files' \
 	  'make rules       which test proves which rule of the protocol and which case from the field' \
 	  'make crds        regenerate crds/, the copies in the chart, and api.md, cli.md and grants.md in docs/reference/' \
 	  'make chart       regenerate config/ and what the chart renders in its tests' \

@@ -69,6 +69,7 @@ SUITES = {
         [
             ["cargo", "fmt", "--all", "--check"],
             ["cargo", "clippy", "--locked", "--workspace", "--all-targets", "--", "-D", "warnings"],
+            ["env", "RUSTDOCFLAGS=-D warnings", "cargo", "doc", "--locked", "--workspace", "--no-deps", "--document-private-items"],
             [".tools/bin/cargo-deny", "--locked", "check", "bans", "licenses", "sources"],
             ["tools/lint-scripts"],
             [".tools/bin/actionlint", "-shellcheck=.tools/bin/shellcheck", "-pyflakes="],

@@ -33,7 +33,7 @@ impl ClusterPublicationStatus {
 }
 
 impl ClusterPublication {
-    /// See [`ClusterPublicationStatus::holds_slot`].
+    /// See [`ClusterPublicationStatus::holds_record`].
     pub(crate) fn holds_record(&self) -> bool {
         self.status.as_ref().is_some_and(ClusterPublicationStatus::holds_record)
     }

@@ -34,7 +34,7 @@ impl Authority {
         Self { connection }
     }
 
-    /// `short` is a part of [`sql::slot`]. If it gives no row, nothing says who answered, and the whole is read.
+    /// `short` is a part of [`sql::record`]. If it gives no row, nothing says who answered, and the whole is read.
     async fn stored(
         &self,
         endpoint: &Endpoint,
@@ -51,7 +51,7 @@ impl Authority {
         Ok((server, decode(rows, key, database)?))
     }
 
-    /// Like [`ControlTableDefinition::read_exact`], on whichever server the endpoint reaches.
+    /// Like [`ControlTable::read_exact`], on whichever server the endpoint reaches.
     pub(super) async fn read_at(
         &self,
         endpoint: &Endpoint,

@@ -120,7 +120,7 @@ rows! {
     pub MutationRow of "system.mutations" { mutation_id: String }
     /// [`super::sql::count`]
     pub CountRow of "the candidate's row count" { rows: u64 }
-    /// [`super::sql::slot`]; `found` tells who answers (0), a row of the control table (1), and its definition, as `payload` (2).
+    /// [`super::sql::record`]; `found` tells who answers (0), a row of the control table (1), and its definition, as `payload` (2).
     pub StoredRow of "the control table" {
         found: u8,
         target_key: String,
@@ -171,13 +171,13 @@ rows! {
     }
     /// [`super::sql::server`]
     pub ServerRow of "hostName() and version()" { host_name: String, tcp_port: u16, version: String, uptime_s: u64 }
-    /// [`super::sql::facades`]
+    /// [`super::sql::control_tables`]
     pub ControlTableRow of "system.tables" { database: String, create_table_query: String }
     /// [`super::sql::definitions`]
     pub DefinitionRow of "system.tables" { database: String, name: String, engine: String, create_table_query: String }
     /// [`super::sql::configured_dictionaries`]
     pub ConfiguredRow of "system.dictionaries" { name: String, source: String }
-    /// [`super::sql::preflight::table_uses`]
+    /// `table_uses` in `sql/preflight.rs`
     pub UseRow of "system.tables" { name: String, bytes: u64, detached: u8, dependent_databases: Vec<String>, dependent_tables: Vec<String> }
     /// [`super::sql::row_policies`]
     pub PolicyRow of "system.row_policies" { short_name: String, table: String, effect: String }

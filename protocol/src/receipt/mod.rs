@@ -124,7 +124,7 @@ impl Document {
         serde_json::to_string_pretty(self).unwrap_or_default()
     }
 
-    /// Reads a document strictly; whether it holds is for [`verify`].
+    /// Reads a document strictly; whether it holds is for [`verify()`].
     pub fn parse(text: &str) -> Result<Self, Flaw> {
         let unreadable = |message: String| Flaw::new("NotADocument", message);
         let json: serde_json::Value = serde_json::from_str(text).map_err(|e| {

@@ -1,6 +1,6 @@
 //! Record format 1, which release 0.1.0 wrote. It is read for ever, and never stored again.
 //!
-//! Do not change the fields or their order: a payload is accepted only if [`write`] gives it back byte for byte.
+//! Do not change the fields or their order: a payload is accepted only if [`write()`] gives it back byte for byte.
 
 use super::{Dispatch, ErrorNote, Fence, Owner, Payload, Recent, VerdictNote};
 use crate::observation::generation::GenerationIdentity;

@@ -1,4 +1,4 @@
-//! SQL of preflight (see [`crate::clickhouse::catalog::preflight`]): catalogs of one server, asked at its own endpoint.
+//! SQL of preflight (see `catalog/preflight`): catalogs of one server, asked at its own endpoint.
 
 use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
 use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, of_profiles};

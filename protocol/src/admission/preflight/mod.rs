@@ -51,7 +51,7 @@ pub fn ask(names: &Names, bound: &Admitted) -> PreflightAsk {
     Subject::of(bound).ask(names)
 }
 
-/// All findings, worst first; those of [`Severity::Warn`] hold nothing back.
+/// All findings, worst first; the warnings hold nothing back.
 pub fn judge(names: &Names, accepted: &Accepted, bound: &Admitted, answer: &PreflightAnswer) -> Vec<Finding> {
     Subject::of(bound).judge(names, accepted, answer)
 }

@@ -1,6 +1,6 @@
 //! Decides whether a candidate may be published, and only reads to do so. The operator and the `plan` command both run this code.
 //!
-//! [`admission`] lists the steps before the Keeper record is taken, and [`last_check`] those before the statement is sent.
+//! [`admission`] lists the steps before the Keeper record is taken, and [`last_check()`] those before the statement is sent.
 //! Both are pure. A step that lacks a fact names the [`Read`]; the caller performs it, adds the answer to the [`Facts`] and
 //! calls again.
 #![allow(

@@ -298,7 +298,7 @@ pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<()
     Ok(())
 }
 
-/// Reads nothing if the table has no references and nobody refers to it. [`checks`] reports the findings.
+/// Reads nothing if the table has no references and nobody refers to it. [`checks()`] reports the findings.
 pub(super) fn references(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(admitted) = &mut found.admitted else { return Ok(()) };
     let standing = it.stored.map(|stored| references::Standing::of(&stored.record));
