@@ -108,7 +108,7 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
         for object in objects {
             match views::objection(&object) {
                 Some(why) => {
-                    script.note(&format!("{} is missing on {server}: {why}.", sql::table(&object.name)))
+                    script.note(&format!("{} is missing on {server}: {why}.", sql::table(&object.name)));
                 }
                 None => script.add(server, &object.create_query),
             }

@@ -35,17 +35,10 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
     let (values, read_ms, queries): (Vec<String>, u64, Vec<_>) =
         stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     its.settings = DDL_SETTINGS.iter().map(|(name, _)| (*name).to_owned()).zip(values).collect();
-    for (
-        id,
-        user,
-        database,
-        head,
-        function,
-        (elapsed_ms, is_flush, awaits_flush, sleep_ms, ignores_delay),
-    ) in queries
+    for (id, user, database, head, function, (elapsed_ms, is_flush, awaits_flush, sleep_ms, ignores_delay)) in
+        queries
     {
-        let progress =
-            QueryProgress { elapsed_ms, read_ms, is_flush, awaits_flush, sleep_ms, ignores_delay };
+        let progress = QueryProgress { elapsed_ms, read_ms, is_flush, awaits_flush, sleep_ms, ignores_delay };
         its.queries.push(RunningQuery { id, user, database, head, function, progress });
     }
     for (database, table, id) in stack.rows()? {

@@ -188,7 +188,7 @@ async fn prepare(s: &mut Stage, race: &Race, past: &mut Past) -> Result<(Publica
     let (id, mut rival) = (number % OTHER_ID, None);
     match race.prelude {
         Some(Prelude::OtherPublication) => {
-            rival = Some(candidate(s, &format!("pub_{number}_rival"), OTHER_ID).await?)
+            rival = Some(candidate(s, &format!("pub_{number}_rival"), OTHER_ID).await?);
         }
         Some(Prelude::DroppedPart) => drop(
             s.on_first(&format!("INSERT INTO {{db}}.orders (id, value) VALUES ({id}, 'dropped')")).await?,
