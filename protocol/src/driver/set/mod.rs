@@ -75,7 +75,7 @@ pub fn check(tables: &[&Names]) -> Result<(), Finding> {
     Ok(())
 }
 
-/// Runs one pass for a set, like [`super::reconcile::reconcile`] for a publication. The tables are of one cluster and root.
+/// Runs one pass for a set, like [`super::one_pass::reconcile`] for a publication. The tables are of one cluster and root.
 ///
 /// [`Owners::witness`] is called for the first of `tables` only, and approvals are taken from its terms. `written` gets the
 /// position of the table too.
@@ -123,7 +123,12 @@ pub(super) async fn reconcile_alone(
     let Report { end, findings, requeue, held, .. } = whole.report;
     own.move_writes = writes.saturating_sub(own.report.passed.len());
     own.report = Report { end, findings, requeue, held, ..own.report };
-    Conclusion { release_pending: whole.release_pending, waited_for: whole.waited_for, met: whole.met, ..own }
+    Conclusion {
+        release_pending: whole.release_pending,
+        waited_for: whole.waited_for,
+        conflicts: whole.conflicts,
+        ..own
+    }
 }
 
 /// `tables` is not empty.
