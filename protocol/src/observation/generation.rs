@@ -257,3 +257,33 @@ fn macros(path: &str) -> Vec<String> {
         .map(|name| format!("{{{name}}}"))
         .collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_digests_of_a_table_never_change() {
+        let engine_full =
+            "ReplicatedMergeTree('/t', 'r1') PARTITION BY day ORDER BY id TTL day + toIntervalDay(1)";
+        let row = TableRow {
+            uuid: "00000000-0000-0000-0000-000000000001".into(),
+            engine: "ReplicatedMergeTree".into(),
+            engine_full: engine_full.into(),
+            create_query: format!(
+                "CREATE TABLE d.t (`id` UInt64, `day` Date DEFAULT today() COMMENT 'x') ENGINE = {engine_full}"
+            ),
+            keys: ["id", "id", "day", ""].map(str::to_owned),
+            replication: Some(Replication::default()),
+        };
+        let TableFact::Generation { identity, .. } = identify(&row) else { unreachable!() };
+        assert_eq!(
+            identity.schema_digest.to_string(),
+            "010ace50661fb227c6465ffbec8eaaf2903ac36a1938773739472325ff256563"
+        );
+        assert_eq!(
+            identity.engine_digest.to_string(),
+            "3c768461449071c460693818023e45a1e39ace35f4963aef8b76157bcd3c6846"
+        );
+    }
+}

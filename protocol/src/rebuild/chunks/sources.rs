@@ -99,3 +99,41 @@ pub(crate) fn design(routes: &[Route], snapshot: &TableSnapshot) -> Digest {
         routes.iter().flat_map(|route| BTreeSet::from_iter(snapshot.servers.iter().map(|it| of(route, it))));
     each.fold(Canonical::new("backfill/v1"), |all, it| all.text(&it.unwrap_or_default())).digest()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sql::parse::TableName;
+    use crate::types::identity::ServerUuid;
+
+    #[test]
+    fn the_stored_digest_of_a_backfill_never_changes() {
+        let name = |table: &str| TableName { database: "d".into(), table: table.into() };
+        let source = Table {
+            name: name("t"),
+            engine_full: "ReplicatedMergeTree('/t', 'r1') ORDER BY id SETTINGS index_granularity = 8".into(),
+            create_query: "CREATE TABLE d.t (`id` UInt64)".into(),
+            keeper_path: Some("/t".into()),
+            ..Table::default()
+        };
+        let view = Table {
+            name: name("v"),
+            create_query: "CREATE MATERIALIZED VIEW d.v TO d.u (`id` UInt64) AS SELECT id FROM d.t".into(),
+            ..Table::default()
+        };
+        let server = Server {
+            uuid: ServerUuid::parse("00000000-0000-0000-0000-000000000001").expect("a UUID"),
+            label: String::new(),
+            version: String::new(),
+            now_ms: 0,
+            tables: vec![source, view],
+            running: [].into(),
+        };
+        let snapshot = TableSnapshot { servers: vec![server], failures: Vec::new() };
+        let route = Route { view: name("v"), source: name("t"), through: None };
+        assert_eq!(
+            design(&[route], &snapshot).to_string(),
+            "cb83f6fd97931c0ec6401ddbbbeadbe3b9c20dc61e68372bc332208a626b7fd4"
+        );
+    }
+}

@@ -145,3 +145,23 @@ fn deterministic(key: &[Token]) -> Option<String> {
     let has_number = key.iter().any(|it| matches!(it, Token::Number(_)));
     (has_number || !key.iter().any(is_random)).then(|| render(&key))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_digest_of_a_sharding_never_changes() {
+        let server = ServerUuid::parse("00000000-0000-0000-0000-000000000001").expect("a UUID");
+        let sharding = Sharding {
+            cluster: "main".into(),
+            key: deterministic(&crate::sql::lexer::tokenize("cityHash64(id)").expect("tokens")),
+            weights: vec![1, 2],
+            shards: [(server.clone(), 1)].into(),
+        };
+        assert_eq!(
+            sharding.digest(&[("/t".to_owned(), &server)].into()).to_string(),
+            "292f807a7488b76b80a7f064d65158f284bf564cbf807c4ec72a6c5c3564ff01"
+        );
+    }
+}
