@@ -1,9 +1,10 @@
 //! Lists the tables of a database that store rows, and the old tables that a target has retained.
 
 use super::Result;
-use super::rules::table::{Listed, Storage, inner_names};
+use super::rules::table::{Listed, inner_names};
 use crate::author::Error::Refused;
 use crate::author::Site;
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::identity::{RETIRED_INFIX, is_beside_target};
@@ -72,7 +73,7 @@ pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
             let has_inner_table = inner_names(name, uuid).iter().any(|it| names.contains(it.as_str()));
             if is_beside_target(name, |target| names.contains(target)) {
                 contents.beside_targets.insert(name.clone());
-            } else if Storage::of(engine).has_rows() || has_inner_table {
+            } else if engine.class().may_store_rows() || has_inner_table {
                 contents.stores.insert(name.clone());
             } else {
                 contents.others.insert(name.clone(), engine.clone());

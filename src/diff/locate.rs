@@ -2,7 +2,7 @@
 
 use super::Result;
 use super::rules::pair::Pair;
-use super::rules::table::{Column, Listed, Storage, Table, inner_names};
+use super::rules::table::{Column, Listed, Table, inner_names};
 use super::side::Side;
 use crate::author::Error::Refused;
 use crate::author::{Cluster, Server, Site};
@@ -10,6 +10,7 @@ use crate::loader::Backlog;
 use crate::wait::Wait;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::table::class::EngineClass;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
@@ -77,15 +78,12 @@ impl<'a> Located<'a> {
     pub(super) async fn whole(&self) -> Result<Side<'a>> {
         let (table, shown) = (self.table(), self.table().shown());
         let own = self.own()?;
-        match table.storage {
-            Storage::Queue => {
-                return Err(Refused(format!("{shown} is a queue, and a read would take its messages away")));
-            }
-            Storage::Keeper | Storage::Elsewhere => return Ok(self.side(&[own], false)),
-            Storage::MergeTree | Storage::OtherEngine if self.site.reach.is_local => {
-                return Ok(self.side(&[own], false));
-            }
-            Storage::MergeTree | Storage::OtherEngine => {}
+        if table.class.is_queue() {
+            return Err(Refused(format!("{shown} is a queue, and a read would take its messages away")));
+        }
+        if !table.class.may_store_rows() || table.class == EngineClass::KeeperMap || self.site.reach.is_local
+        {
+            return Ok(self.side(&[own], false));
         }
         let is_replicated = self.held.iter().all(|it| it.table.is_replicated);
         let has_replica = |shard: u32| is_replicated && self.held.iter().any(|it| it.server.shard == shard);
@@ -112,7 +110,7 @@ impl<'a> Located<'a> {
     /// Pairs the first replica of each shard with each of the others. A side is only an address if that server lacks the table.
     pub(super) async fn replicas(&self) -> Result<Vec<Pair<std::result::Result<Side<'a>, String>>>> {
         let shown = self.table().shown();
-        if !self.table().storage.has_rows() {
+        if !self.table().class.may_store_rows() {
             return Err(Refused(format!("{shown} stores no rows. Name a table that does")));
         }
         self.cluster.check_is_whole()?;

@@ -10,12 +10,12 @@ use super::rules::pair::Pair;
 use super::rules::pairing::Balances;
 use super::rules::plan::{Options, Plan, Way};
 use super::rules::sql::{Queries, Select};
-use super::rules::table::Storage;
 use super::side::Side;
 use super::{Result, Subject, found};
 use crate::author::Error::Refused;
 use crate::author::Site;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::class::EngineClass;
 
 /// The answer to [`Queries::total`] has this many words before those of the unsure columns, and one after them.
 const FIXED_WORDS: usize = 6;
@@ -134,7 +134,7 @@ impl<'a> Partitions<'a> {
     }
 
     fn options(&self, rows: &Selection<'_>) -> Options {
-        let has_parts = self.sides.left.table.storage == Storage::MergeTree;
+        let has_parts = self.sides.left.table.class == EngineClass::MergeTree;
         Options {
             partition_id: has_parts.then(|| rows.partition_id.to_owned()),
             left_parts: rows.left_parts.clone(),

@@ -2,11 +2,12 @@
 
 use super::Result;
 use super::rules::sql::{Select, qualified};
-use super::rules::table::{Column, Merging, Storage, Table};
+use super::rules::table::{Column, Merging, Table};
 use crate::author::Error::{self, Refused, Unavailable};
 use crate::author::{Cluster, SERVER, Server, Site, hiding};
 use futures::TryFutureExt;
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::table::class::EngineClass;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,7 +54,7 @@ impl Side<'_> {
         if without_final {
             self.table.merging = Merging::Nothing;
         }
-        let stored = self.table.storage.has_rows().then_some(&self.table.name);
+        let stored = self.table.class.may_store_rows().then_some(&self.table.name);
         for (server, policies) in
             self.servers.iter().filter_map(|it| Some((it, self.cluster.policies.as_ref()?.get(&it.id)?)))
         {
@@ -65,7 +66,7 @@ impl Side<'_> {
             }
         }
         self.find_result_types().await?;
-        if self.table.storage == Storage::MergeTree {
+        if self.table.class == EngineClass::MergeTree {
             self.find_unstored_defaults().await;
             self.check_sees_all_rows().await?;
         } else if self.cluster.policies.is_none() {
@@ -165,7 +166,7 @@ impl Side<'_> {
         let Cluster { name, servers, silent, settings, .. } = &*self.cluster;
         let shards = servers.iter().map(|it| it.shard).chain(silent.iter().map(|it| it.shard));
         let shards = BTreeSet::from_iter(shards).len();
-        let Some(name) = name.as_ref().filter(|_| self.table.may_read_local_tables && shards > 1) else {
+        let Some(name) = name.as_ref().filter(|_| self.table.may_read_local_tables() && shards > 1) else {
             return Ok(());
         };
         let sql = format!(
@@ -212,7 +213,7 @@ impl Side<'_> {
 
     /// Gives none if the table has no parts, or if the login may not list them.
     pub(super) async fn partitions(&self) -> Option<BTreeMap<u64, Vec<Partition>>> {
-        if self.table.storage != Storage::MergeTree {
+        if self.table.class != EngineClass::MergeTree {
             return None;
         }
         let select = format!(
@@ -337,7 +338,7 @@ impl Side<'_> {
             if ids.len() < self.cluster.servers.len() + self.cluster.silent.len() {
                 conditions.insert(0, format!("has(CAST({ids:?}, 'Array(UInt64)'), {SERVER})"));
             }
-        } else if self.table.storage != Storage::Elsewhere {
+        } else if self.table.class.may_store_rows() || self.table.class.is_queue() {
             let elsewhere = "'the URL leads to several servers. Use that of one'";
             conditions.insert(
                 0,

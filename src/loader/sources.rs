@@ -10,13 +10,13 @@ use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{Token, spanned};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::table::class::EngineClass::{
+    Buffer, Dictionary, Distributed, Join, Local, Log, MaterializedView, Merge, MergeTree, Set, View,
+};
 use publication_protocol::types::identity::RETIRED_INFIX;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-
-/// The engines outside the MergeTree family that keep their rows on one server.
-const LOCAL_ENGINES: [&str; 6] = ["Log", "TinyLog", "StripeLog", "Memory", "Join", "EmbeddedRocksDB"];
 
 #[derive(Default)]
 pub(crate) struct Sources {
@@ -45,26 +45,24 @@ impl Sources {
                 continue;
             }
             let shown = format!("{}.{}", table.database, table.name);
-            sources.has_lookups |= ["Dictionary", "Join", "Set"].contains(&table.engine.as_str());
-            match table.engine.as_str() {
-                "View" => pending.extend(sources.follow(session, target, &table.as_select).await?),
-                "Distributed" => sources.add_distributed(&Engine::parse(&table.engine_full), &shown),
-                "Buffer" if flushes_into(&table.engine_full, target) => {
+            sources.has_lookups |= matches!(table.engine.class(), Dictionary | Join | Set);
+            match table.engine.class() {
+                View => pending.extend(sources.follow(session, target, &table.as_select).await?),
+                Distributed => sources.add_distributed(&Engine::parse(&table.engine_full), &shown),
+                Buffer if flushes_into(&table.engine_full, target) => {
                     return Err(Error::Refused(format!(
                         "the query reads the Buffer table {shown}, whose next flush would insert its rows into {} a second time. Flush it with OPTIMIZE TABLE, and read the target instead",
                         target.shown()
                     )));
                 }
-                "Buffer" | "MaterializedView" | "Merge" => {
+                Buffer | MaterializedView | Merge => {
                     let behind = table.behind(session).await?;
                     if behind.is_empty() {
                         sources.unknown(&format!("the tables behind {shown}"));
                     }
                     pending.extend(behind);
                 }
-                engine if stores_rows(engine) => {
-                    local.push(table);
-                }
+                _ if stores_rows(&table.engine) => local.push(table),
                 _ => {}
             }
         }
@@ -207,7 +205,7 @@ async fn check_replicas(session: &Session, target: &Target, name: &TableName) ->
 }
 
 fn stores_rows(engine: &str) -> bool {
-    engine.is_merge_tree() || LOCAL_ENGINES.contains(&engine)
+    matches!(engine.class(), MergeTree | Log | Local | Join)
 }
 
 /// Refuses a table of which other servers have rows that this one lacks. Says whether they have copies of it.

@@ -3,6 +3,7 @@
 use super::lexer::{Token, inside, split_arguments, tokenize};
 use super::marks::Mark;
 use super::quoting::literal;
+use super::table::class::EngineClass;
 
 /// From 26.7 an AggregatingMergeTree with a plain column outside its key needs this table setting, which an older table lacks.
 pub(crate) const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
@@ -16,8 +17,12 @@ const REPLICATION: [&str; 2] = ["'/clickhouse/tables/{uuid}/{shard}'", "'{replic
 
 /// What the name of a table's engine says, as in `system.tables.engine`.
 pub trait EngineName: AsRef<str> {
+    fn class(&self) -> EngineClass {
+        EngineClass::of(self.as_ref())
+    }
+
     fn is_merge_tree(&self) -> bool {
-        self.as_ref().ends_with("MergeTree")
+        self.class() == EngineClass::MergeTree
     }
 
     fn is_replicated(&self) -> bool {

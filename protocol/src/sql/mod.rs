@@ -15,6 +15,7 @@ pub mod refreshable;
 pub mod secrets;
 pub mod shape;
 pub(crate) mod sharding_key;
+pub mod table;
 pub mod ttl;
 pub mod values;
 pub mod varying;

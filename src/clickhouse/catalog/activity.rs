@@ -11,6 +11,7 @@ use publication_protocol::admission::activity::{
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::class::EngineClass;
 
 /// Database and table.
 type Name = (String, String);
@@ -35,17 +36,10 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
     let (values, read_ms, queries): (Vec<String>, u64, Vec<_>) =
         stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     its.settings = DDL_SETTINGS.iter().map(|(name, _)| (*name).to_owned()).zip(values).collect();
-    for (
-        id,
-        user,
-        database,
-        head,
-        function,
-        (elapsed_ms, is_flush, awaits_flush, sleep_ms, ignores_delay),
-    ) in queries
+    for (id, user, database, head, function, (elapsed_ms, is_flush, awaits_flush, sleep_ms, ignores_delay)) in
+        queries
     {
-        let progress =
-            QueryProgress { elapsed_ms, read_ms, is_flush, awaits_flush, sleep_ms, ignores_delay };
+        let progress = QueryProgress { elapsed_ms, read_ms, is_flush, awaits_flush, sleep_ms, ignores_delay };
         its.queries.push(RunningQuery { id, user, database, head, function, progress });
     }
     for (database, table, id) in stack.rows()? {
@@ -53,10 +47,10 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
     }
     let (mut may_hold, mut has_views, mut has_kafka, mut buffers) = (false, false, false, Vec::new());
     for (database, table, engine, clause, is_hidden) in stack.rows::<(_, _, String, _, u8)>()? {
-        may_hold |= matches!(engine.as_str(), "Buffer" | "Distributed");
+        may_hold |= engine.is_buffer() || engine.is_distributed();
         has_views |= engine.is_view();
-        has_kafka |= engine == "Kafka";
-        if !matches!(engine.as_str(), "Kafka" | "LiveView" | "WindowView") {
+        has_kafka |= engine.class() == EngineClass::Kafka;
+        if !matches!(engine.class(), EngineClass::Kafka | EngineClass::LiveView | EngineClass::WindowView) {
             let name = TableName { database, table };
             buffers.extend(engine.is_buffer().then(|| name.clone()));
             its.hidden.extend((is_hidden != 0).then(|| name.clone()));

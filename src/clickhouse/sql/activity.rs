@@ -4,6 +4,7 @@
 
 use super::{Inner, OWN_DATABASES, has_engine, literal};
 use publication_protocol::admission::activity::DDL_SETTINGS;
+use publication_protocol::sql::table::class::EngineClass::{self, Kafka, LiveView, WindowView};
 
 /// A call of `remote`, `cluster` or one of their variants, up to its closing bracket.
 const REMOTE_CALL: &str = r"((?:remote|cluster)\w*\s*\((?:[^()]|\([^()]*\))*)";
@@ -67,17 +68,7 @@ pub(in crate::clickhouse) fn forwarders() -> Inner {
          toUInt8(create_table_query = '') FROM system.tables WHERE {OWN_DATABASES} AND {}",
         literal(BEFORE_COLUMNS),
         literal(&format!(r"\) AS {REMOTE_CALL}")),
-        has_engine(&[
-            "Alias",
-            "Buffer",
-            "Distributed",
-            "Kafka",
-            "MaterializedView",
-            "Proxy",
-            "StorageProxy",
-            "LiveView",
-            "WindowView"
-        ]),
+        has_engine(&[&EngineClass::FORWARDING[..], &[Kafka, LiveView, WindowView]].concat()),
     ))
 }
 

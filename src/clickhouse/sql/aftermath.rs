@@ -1,8 +1,11 @@
 //! SQL of N-9 and of G-3's limits: what is read and sent after a publication.
 
-use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, table};
+use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, literals, table};
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::class::EngineClass::{
+    self, Buffer, Dictionary, Distributed, Merge, Proxy, View,
+};
 
 /// One row, with the dictionaries that hold rows or are getting them. The others read their source when they are first used.
 pub(in crate::clickhouse) fn loaded_dictionaries() -> Inner {
@@ -15,7 +18,8 @@ pub(in crate::clickhouse) fn loaded_dictionaries() -> Inner {
 pub(in crate::clickhouse) fn passing_definitions() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables WHERE {OWN_DATABASES} \
-         AND engine IN ('View', 'Dictionary', 'Distributed', 'Buffer', 'Merge', 'Proxy', 'StorageProxy')"
+         AND engine IN ({})",
+        literals(EngineClass::names(&[View, Dictionary, Distributed, Buffer, Merge, Proxy]))
     ))
 }
 

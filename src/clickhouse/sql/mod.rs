@@ -9,6 +9,7 @@ use publication_protocol::authority::control_table::{BINDING_KEY, CONTROL_TABLE_
 use publication_protocol::observation::database::LAZY_TABLES;
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::table::class::EngineClass;
 use publication_protocol::types::identity::{REPAIR_INFIX, RETIRED_INFIX, RootId};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -485,9 +486,10 @@ pub fn server() -> Inner {
 const OWN_DATABASES: &str = "database IN (SELECT name FROM system.databases \
      WHERE engine IN ('Atomic', 'Lazy', 'Memory', 'Ordinary', 'Overlay', 'Replicated', 'Shared'))";
 
-/// The condition for the tables with one of these engines. In a database with `lazy_load_tables`, 26.3 shows a table as a
+/// The condition for the tables with an engine of these classes. In a database with `lazy_load_tables`, 26.3 shows a table as a
 /// `TableProxy` until it is used.
-fn has_engine(engines: &[&str]) -> String {
+fn has_engine(classes: &[EngineClass]) -> String {
+    let engines = EngineClass::names(classes);
     format!(
         "(engine IN ({}, 'TableProxy') AND (engine != 'TableProxy' OR match(engine_full, '^({})[(]')))",
         literals(engines.iter().copied()),

@@ -4,6 +4,7 @@ use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
 use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, of_profiles};
 use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::class::EngineClass::{Buffer, Dictionary, Distributed, Merge, Proxy};
 use publication_protocol::types::identity::RETIRED_INFIX;
 use std::collections::BTreeSet;
 
@@ -51,7 +52,7 @@ pub(in crate::clickhouse) fn empty_definitions() -> Inner {
 
 /// The condition for the engines that can read or write another table.
 pub(super) fn uses_tables() -> String {
-    let others = has_engine(&["Dictionary", "Distributed", "Buffer", "Merge", "Proxy", "StorageProxy"]);
+    let others = has_engine(&[Dictionary, Distributed, Buffer, Merge, Proxy]);
     format!("(engine LIKE '%View' OR {others})")
 }
 

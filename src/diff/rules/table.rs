@@ -9,65 +9,8 @@ use publication_protocol::sql::lexer::{from_first_bracket, outer_parts, split_ar
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::sql::refreshable::Refreshable;
+use publication_protocol::sql::table::class::EngineClass;
 use serde::Deserialize;
-
-/// A SELECT takes the messages out of a table with one of these engines.
-const QUEUES: [&str; 7] = ["Kafka", "RabbitMQ", "NATS", "Pulsar", "S3Queue", "AzureQueue", "FileLog"];
-/// These engines keep no rows on their server. Any other one may, also if it is newer than this list.
-const WITHOUT_ROWS: &str = "View MaterializedView LiveView Dictionary Null Merge Buffer Alias Loop Distributed Remote RemoteSecure \
-    Proxy StorageProxy GenerateRandom FuzzJSON FuzzQuery Obfuscate Executable ExecutablePool URL S3 GCS OSS COSN HDFS Hive Azure \
-    AzureBlobStorage Iceberg IcebergS3 IcebergAzure IcebergHDFS DeltaLake DeltaLakeS3 DeltaLakeAzure Hudi Paimon PaimonS3 PaimonAzure \
-    PaimonHDFS MySQL PostgreSQL MaterializedPostgreSQL ExternalDistributed MongoDB Redis ODBC JDBC MSSQL Oracle BigQuery Elasticsearch \
-    YTsaurus ArrowFlight";
-
-/// The names of the engines that read another system begin with one of these.
-const OTHER_SYSTEMS: [&str; 14] = [
-    "MySQL",
-    "PostgreSQL",
-    "MongoDB",
-    "Redis",
-    "ODBC",
-    "JDBC",
-    "URL",
-    "S3",
-    "GCS",
-    "Azure",
-    "HDFS",
-    "Iceberg",
-    "DeltaLake",
-    "Hudi",
-];
-
-/// Where the rows of a table with some engine are.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Storage {
-    MergeTree,
-    /// Each server stores rows, or may, with another engine than a MergeTree.
-    OtherEngine,
-    /// All servers read the same rows from Keeper.
-    Keeper,
-    Queue,
-    /// The table stores no rows. It is a view, or reads other tables or another system.
-    Elsewhere,
-}
-
-impl Storage {
-    pub(crate) fn of(engine: &str) -> Self {
-        match engine {
-            _ if engine.is_merge_tree() => Self::MergeTree,
-            _ if QUEUES.contains(&engine) => Self::Queue,
-            "KeeperMap" => Self::Keeper,
-            _ if engine.starts_with("System") || WITHOUT_ROWS.split(' ').any(|it| it == engine) => {
-                Self::Elsewhere
-            }
-            _ => Self::OtherEngine,
-        }
-    }
-
-    pub(crate) fn has_rows(self) -> bool {
-        !matches!(self, Self::Queue | Self::Elsewhere)
-    }
-}
 
 /// What FINAL does with the rows of one sorting key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -187,10 +130,8 @@ pub(crate) struct Expiry {
 pub(in crate::diff) struct Table {
     /// It is the name under which the table is read. For an inner table, that is its view's.
     pub name: TableName,
-    pub storage: Storage,
+    pub class: EngineClass,
     pub is_replicated: bool,
-    /// It may show the rows of local tables, as a view does, and so only those of one shard.
-    pub may_read_local_tables: bool,
     pub merging: Merging,
     /// It is a plain MergeTree, whose rows no merge changes.
     pub is_plain: bool,
@@ -252,10 +193,8 @@ impl Table {
         };
         Ok(Self {
             name,
-            storage: Storage::of(&listed.engine),
+            class: listed.engine.class(),
             is_replicated: listed.engine.is_merge_tree() && family != listed.engine,
-            may_read_local_tables: Storage::of(&listed.engine) == Storage::Elsewhere
-                && !OTHER_SYSTEMS.iter().any(|it| listed.engine.starts_with(it)),
             merging,
             is_plain: family == "MergeTree",
             version_of_deletes: (family == "ReplacingMergeTree" && engine.own_arguments().len() == 2)
@@ -272,6 +211,11 @@ impl Table {
 
     pub(in crate::diff) fn shown(&self) -> String {
         format!("{}.{}", self.name.database, self.name.table)
+    }
+
+    /// Whether it may show the rows of local tables, as a view does, and so only those of one shard.
+    pub(in crate::diff) fn may_read_local_tables(&self) -> bool {
+        !self.class.may_store_rows() && !self.class.is_queue() && self.class != EngineClass::External
     }
 
     pub(in crate::diff) fn is_final(&self) -> bool {

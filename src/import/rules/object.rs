@@ -1,19 +1,16 @@
 //! A table, view or dictionary of a database: what an import does with it, and which others it needs.
 
 use super::mention::{CLUSTER_FUNCTIONS, clusters, mentions, tables_read};
-use crate::diff::{Listed, Storage, has_outer, inner_names, split};
+use crate::diff::{Listed, has_outer, inner_names, split};
 use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{Token, outer_parts, spanned};
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::class::EngineClass;
 use publication_protocol::sql::walk::parenthesised;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
-/// These engines store nothing, and reach only tables of a cluster.
-const PASSIVE: [&str; 7] =
-    ["View", "MaterializedView", "Null", "Merge", "Buffer", "Dictionary", "Distributed"];
-const LOGS: [&str; 3] = ["Log", "TinyLog", "StripeLog"];
 /// These table functions reach nothing outside of the server.
 const LOCAL_FUNCTIONS: [&str; 14] = [
     "numbers",
@@ -109,16 +106,21 @@ impl Object {
         let store = self.store(all);
         let is_replaced = self.refreshable().is_some_and(|it| !it.appends);
         let lacks_inner_table = self.has_inner_table() && store.name == self.name;
-        match Storage::of(&store.engine) {
-            Storage::Queue => Kind::Active("it would start to consume its queue"),
-            _ if !is_replaced && (store.is_merge_tree() || store.is_log()) => Kind::Copied,
-            storage if !is_replaced && (storage.has_rows() || lacks_inner_table) => Kind::Stored,
+        match store.engine.class() {
+            class if class.is_queue() => Kind::Active("it would start to consume its queue"),
+            EngineClass::MergeTree | EngineClass::Log if !is_replaced => Kind::Copied,
+            class if !is_replaced && (class.may_store_rows() || lacks_inner_table) => Kind::Stored,
             _ => self.obstacle(surroundings).map_or(Kind::Passive, Kind::Active),
         }
     }
 
     /// Says why this view, dictionary or table without rows is never created.
     pub(super) fn obstacle(&self, surroundings: &Surroundings) -> Option<&'static str> {
+        use EngineClass::{Buffer, Dictionary, Distributed, MaterializedView, Merge, Null, View};
+        let stays_inside = matches!(
+            self.engine.class(),
+            View | MaterializedView | Null | Merge | Buffer | Dictionary | Distributed
+        );
         let tokens = self.tokens();
         let is_outside = |call: &[Token]| match call {
             [Token::Word(name), Token::Symbol('('), first] if CLUSTER_FUNCTIONS.contains(&name.as_str()) => {
@@ -138,7 +140,7 @@ impl Object {
             Some("its definition has a secret, which the source hides")
         } else if self.is_detached {
             Some("it is detached on the source")
-        } else if !PASSIVE.contains(&self.engine.as_str())
+        } else if !stays_inside
             || spans_other_cluster
             || tokens.windows(3).any(is_outside)
             || self.reads_outside(&tokens)
@@ -164,7 +166,7 @@ impl Object {
 
     /// Whether `diff` compares it with the rest of its database, which is `all`.
     pub(in crate::import) fn is_compared(&self, all: &[Self]) -> bool {
-        !self.is_internal() && !self.is_detached && Storage::of(&self.store(all).engine).has_rows()
+        !self.is_internal() && !self.is_detached && self.store(all).engine.class().may_store_rows()
     }
 
     /// A refresh fills a temporary inner table.
@@ -181,7 +183,7 @@ impl Object {
     }
 
     pub(in crate::import) fn is_log(&self) -> bool {
-        LOGS.contains(&self.engine.as_str())
+        self.engine.class() == EngineClass::Log
     }
 
     /// Gives the tables that a view reads or writes, in any database.
@@ -209,7 +211,7 @@ impl Object {
     }
 
     pub(in crate::import) fn is_merge_tree(&self) -> bool {
-        Storage::of(&self.engine) == Storage::MergeTree
+        self.engine.is_merge_tree()
     }
 
     pub(in crate::import) fn parsed_engine(&self) -> Engine {

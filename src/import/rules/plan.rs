@@ -6,7 +6,7 @@ use super::mention::moved;
 use super::names;
 use super::object::{Kind, Object};
 use super::schema::Schema;
-use crate::diff::{Storage, left_out, split};
+use crate::diff::{left_out, split};
 use publication_protocol::admission::preflight::merge::narrower_pattern;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::lexer::{Token, spanned};
@@ -471,7 +471,7 @@ impl<'a> Planner<'a> {
 }
 
 fn is_queue(object: &Object) -> bool {
-    Storage::of(&object.engine) == Storage::Queue
+    object.engine.class().is_queue()
 }
 
 /// Gives what counts of a definition when a table follows the source. Of its settings, only the deduplication does, which is altered.

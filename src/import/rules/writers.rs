@@ -1,7 +1,6 @@
 //! Finds the tables through which rows can reach the imported ones, and what among them still writes.
 
 use super::object::Object;
-use crate::diff::Storage;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::lexer::{Token, spanned};
 use serde::Deserialize;
@@ -71,7 +70,7 @@ fn destination(object: &Object, database: &str) -> Option<String> {
 /// Says how to stop an inlet that writes by itself.
 pub(in crate::import) fn how_to_stop(inlet: &Object) -> Option<String> {
     let name = &inlet.name;
-    if Storage::of(&inlet.engine) == Storage::Queue {
+    if inlet.engine.class().is_queue() {
         return Some(format!("{name} consumes a queue. Stop it with DETACH TABLE on every replica"));
     }
     inlet.is_refreshed().then(|| {

@@ -16,6 +16,7 @@ use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
 use crate::sql::refreshable::Refreshable;
+use crate::sql::table::class::EngineClass;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RETIRED_INFIX};
@@ -199,15 +200,16 @@ fn stale(staleness: Staleness, said: &str, rollup: &str) -> Finding {
 
 /// The kind of a definition with this engine, and what it is called. Forwarding tables matter only if they would break.
 fn kind_of(engine: &str) -> Option<(Option<DependentKind>, &'static str)> {
-    Some(match engine {
-        "Dictionary" => (Some(DependentKind::Dictionary), "dictionary"),
-        "MaterializedView" => (Some(DependentKind::MaterializedView), "materialized view"),
+    Some(match engine.class() {
+        EngineClass::Dictionary => (Some(DependentKind::Dictionary), "dictionary"),
+        EngineClass::MaterializedView => (Some(DependentKind::MaterializedView), "materialized view"),
         _ if engine.is_view() => (Some(DependentKind::View), "view"),
-        POLICY => (Some(DependentKind::RowPolicy), "row policy"),
-        "Distributed" => (None, "Distributed table"),
-        "Buffer" => (None, "Buffer table"),
-        "Merge" => (None, "Merge table"),
-        "Proxy" | "StorageProxy" | "TableProxy" => (None, "table"),
+        _ if engine == POLICY => (Some(DependentKind::RowPolicy), "row policy"),
+        EngineClass::Distributed => (None, "Distributed table"),
+        EngineClass::Buffer => (None, "Buffer table"),
+        EngineClass::Merge => (None, "Merge table"),
+        EngineClass::Proxy => (None, "table"),
+        EngineClass::Unknown if engine == "TableProxy" => (None, "table"),
         _ => return None,
     })
 }

@@ -17,6 +17,7 @@ use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::rebuild::candidate::mapping::Mapping;
 use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
+use crate::sql::table::class::EngineClass;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::risk::Risk;
@@ -26,9 +27,6 @@ use inserts::{Insert, forwarded_misfit, moved, unfilled};
 use query_log::Writer;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The engines that only pass rows on to other tables, and whose running inserts the operator can wait for.
-const PASSING: [&str; 7] =
-    ["MaterializedView", "Null", "Distributed", "Buffer", "Alias", "Proxy", "StorageProxy"];
 const FEEDERS_MAX: usize = 64;
 /// A client's name is cut to this length in messages, because the client can send any text.
 const CLIENT_BYTES_MAX: usize = 48;
@@ -193,12 +191,13 @@ impl<'a> Inflow<'a> {
     /// Gives an error if a table such as RabbitMQ or Memory feeds the target. Its inserts cannot be paused, and no system table shows
     /// them.
     pub(crate) fn unpausable(&self) -> Option<Finding> {
-        let Table { name: TableName { database, table }, engine, .. } = self.tables.iter().find(|it| {
-            it.name.table.starts_with(".inner")
-                || !(it.engine.is_merge_tree()
-                    || PASSING.contains(&it.engine.as_str())
-                    || kafka::is_consumer(it))
-        })?;
+        let can_pause = |table: &Table| match table.engine.class() {
+            EngineClass::MergeTree | EngineClass::Null => true,
+            EngineClass::Kafka => kafka::is_consumer(table),
+            class => EngineClass::FORWARDING.contains(&class),
+        };
+        let Table { name: TableName { database, table }, engine, .. } =
+            self.tables.iter().find(|table| table.name.table.starts_with(".inner") || !can_pause(table))?;
         let message = format!(
             "target: {database}.{table} ({engine}) feeds it and cannot be paused; use cutover: Manual, and detach its view for the switch"
         );

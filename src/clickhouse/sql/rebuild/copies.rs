@@ -9,6 +9,7 @@ use publication_protocol::rebuild::candidate::redesign::deduplication::PLAIN_WIN
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::method::copies::Copies;
 use publication_protocol::rebuild::variants::replicate::shared::{Probe, RUN_ROWS, Sameness};
+use publication_protocol::sql::table::class::EngineClass;
 
 /// The fields of a `Seat`, the macros, the deduplication window of a plain table, the tables that can show another table, and the fields of a `Mirror`.
 pub(in crate::clickhouse) fn configuration() -> [Inner; 5] {
@@ -21,7 +22,7 @@ pub(in crate::clickhouse) fn configuration() -> [Inner; 5] {
             "SELECT toValidUTF8(database), toValidUTF8(name), engine, toValidUTF8(create_table_query) FROM system.tables \
              WHERE {OWN_DATABASES} AND ({} OR {})",
             uses_tables(),
-            has_engine(&["Alias", "Remote", "RemoteSecure"])
+            has_engine(&[EngineClass::Alias, EngineClass::Remote])
         ),
         "SELECT toValidUTF8(name), toValidUTF8(engine_full) FROM system.databases WHERE engine IN ('Remote', 'RemoteSecure', 'Cluster')"
             .to_owned(),

@@ -3,24 +3,9 @@
 use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::sql::refreshable::Refreshable;
+use crate::sql::table::class::EngineClass;
 use crate::types::identity::is_beside_target;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// These engines store rows on their own server, and have no replicated form.
-const UNREPLICABLE: [&str; 12] = [
-    "DeltaLakeLocal",
-    "EmbeddedRocksDB",
-    "File",
-    "IcebergLocal",
-    "Join",
-    "Log",
-    "Memory",
-    "PaimonLocal",
-    "SQLite",
-    "Set",
-    "StripeLog",
-    "TinyLog",
-];
 
 /// A table, a view or a dictionary on one server.
 #[derive(Debug, Clone, serde::Deserialize)]
@@ -101,7 +86,8 @@ impl Listed {
 
 /// Whether a table of this engine stores its rows on its own server only.
 pub(super) fn is_local(engine: &str) -> bool {
-    is_plain(engine) || UNREPLICABLE.contains(&engine)
+    use EngineClass::{File, Join, Local, Log, Set};
+    is_plain(engine) || matches!(engine.class(), Log | Local | File | Join | Set)
 }
 
 fn is_plain(engine: &str) -> bool {

@@ -10,6 +10,7 @@ use crate::sql::engine::EngineName;
 use crate::sql::lexer::{Token, lex};
 use crate::sql::parse::TableName;
 use crate::sql::refreshable::Refreshable;
+use crate::sql::table::class::EngineClass;
 use std::collections::BTreeSet;
 
 /// The names under which one server shows the target's rows, or what several replicas compute from them.
@@ -104,7 +105,10 @@ fn is_shared(table: &Table) -> bool {
         _ => None,
     });
     let engine = if table.engine.is_materialized_view() { inner_engine } else { Some(&table.engine) };
-    engine.is_some_and(|it| !is_local(it) && !["Null", "Buffer", "Alias"].contains(&it.as_str()))
+    engine.is_some_and(|engine| {
+        !is_local(engine)
+            && !matches!(engine.class(), EngineClass::Null | EngineClass::Buffer | EngineClass::Alias)
+    })
 }
 
 /// An Alias table that names no database means its own.

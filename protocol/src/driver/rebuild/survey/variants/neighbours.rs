@@ -9,6 +9,7 @@ use crate::rebuild::method::{Method, Terms};
 use crate::rebuild::table::side::{Family, Side, Structure};
 use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
+use crate::sql::table::class::EngineClass;
 use crate::types::finding::Finding;
 use crate::types::risk::Risk;
 use crate::types::text::amount;
@@ -88,7 +89,8 @@ async fn judge(
         let groups = BTreeSet::from_iter(replicas.iter().map(|(server, it)| server.group_of(it))).len();
         // A table with one replica group has all its rows on every shard.
         let has_to_move = |table: &Table| {
-            groups > 1 && !["Null", "Distributed", "Buffer", "Kafka"].contains(&table.engine.as_str())
+            use EngineClass::{Buffer, Distributed, Kafka, Null};
+            groups > 1 && !matches!(table.engine.class(), Null | Distributed | Buffer | Kafka)
         };
         let Some((_, table)) = replicas.first().filter(|(_, it)| has_to_move(it)) else { continue };
         let shown = format!("{}.{}", name.database, name.table);

@@ -1,0 +1,3 @@
+//! What a server's catalog says about a table, a view or a dictionary.
+
+pub mod class;
