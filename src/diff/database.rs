@@ -1,12 +1,13 @@
 //! Lists the tables of a database that store rows, and the old tables that a target has retained.
 
 use super::Result;
-use super::rules::table::{Listed, inner_names};
 use crate::author::Error::Refused;
 use crate::author::Site;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::table::listed::ListedTable;
+use publication_protocol::sql::table::view::inner_names;
 use publication_protocol::types::identity::{RETIRED_INFIX, is_beside_target};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Deserialize)]
 struct Entry {
     #[serde(flatten)]
-    listed: Listed,
+    listed: ListedTable,
     /// It is the operator's control table, or a table of requests.
     is_ours: bool,
 }
@@ -69,7 +70,7 @@ pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
         // A refresh fills a temporary inner table.
         let is_hidden = |name: &str| name.starts_with(".inner") || name.starts_with(".tmp");
         let shown = entries.iter().filter(|it| !it.is_ours && !is_hidden(&it.listed.name));
-        for Listed { name, uuid, engine, .. } in shown.map(|it| &it.listed) {
+        for ListedTable { name, uuid, engine, .. } in shown.map(|it| &it.listed) {
             let has_inner_table = inner_names(name, uuid).iter().any(|it| names.contains(it.as_str()));
             if is_beside_target(name, |target| names.contains(target)) {
                 contents.beside_targets.insert(name.clone());
@@ -103,7 +104,7 @@ async fn entries(site: &Site, database: &str, condition: &str) -> Result<BTreeMa
     let select = format!(
         "SELECT {}, toBool(match(engine_full, '^KeeperMap\\\\(\\'/publication(_requests|_selftest)?/')) AS is_ours \
          FROM system.tables WHERE database = {} AND {condition}",
-        Listed::FIELDS,
+        ListedTable::FIELDS,
         literal(database)
     );
     site.cluster(database, None).await?.ask(&select).await

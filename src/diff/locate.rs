@@ -2,15 +2,18 @@
 
 use super::Result;
 use super::rules::pair::Pair;
-use super::rules::table::{Column, Listed, Table, inner_names};
+use super::rules::table::{Column, Table};
 use super::side::Side;
 use crate::author::Error::Refused;
 use crate::author::{Cluster, Server, Site};
 use crate::loader::Backlog;
 use crate::wait::Wait;
+use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::listed::ListedTable;
+use publication_protocol::sql::table::view::inner_names;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
@@ -45,8 +48,12 @@ impl<'a> Located<'a> {
             let cluster = site.cluster(&name.database, preferred.as_deref()).await?;
             let listed = listed(&cluster, &name.database, std::slice::from_ref(&name.table)).await?;
             let Some(first) = listed.values().flatten().next() else { return Ok(None) };
-            match first.leads_to() {
-                Some(next) => (name, preferred) = next,
+            let is_distributed = first.engine.is_distributed();
+            match first.destination().filter(|_| is_distributed || first.is_materialized_view()) {
+                Some(next) => {
+                    (name, preferred) =
+                        (next, Engine::parse(&first.engine_full).text(0).filter(|_| is_distributed))
+                }
                 None => return Ok(Some(Self { site, held: held(&cluster, &name, listed).await?, cluster })),
             }
         }
@@ -242,12 +249,20 @@ fn among(database: &str, column: &str, names: &[String]) -> String {
     format!("database = {} AND {column} IN ({names})", literal(database))
 }
 
-async fn listed(cluster: &Cluster, database: &str, names: &[String]) -> Result<BTreeMap<u64, Vec<Listed>>> {
-    let fields = Listed::FIELDS;
+async fn listed(
+    cluster: &Cluster,
+    database: &str,
+    names: &[String],
+) -> Result<BTreeMap<u64, Vec<ListedTable>>> {
+    let fields = ListedTable::FIELDS;
     cluster.ask(&format!("SELECT {fields} FROM system.tables WHERE {}", among(database, "name", names))).await
 }
 
-async fn held(cluster: &Cluster, name: &TableName, mut all: BTreeMap<u64, Vec<Listed>>) -> Result<Vec<Held>> {
+async fn held(
+    cluster: &Cluster,
+    name: &TableName,
+    mut all: BTreeMap<u64, Vec<ListedTable>>,
+) -> Result<Vec<Held>> {
     let shown = format!("{}.{}", name.database, name.table);
     let views = all.values().flatten().filter(|it| it.is_materialized_view());
     let inner = Vec::from_iter(views.flat_map(|view| inner_names(&view.name, &view.uuid)));

@@ -23,7 +23,7 @@ pub(crate) use report::{Report, RowReport, SideReport, TableReport, Verdict};
 pub(crate) use rules::filter::Filter;
 pub(crate) use rules::pair::Pair;
 pub(crate) use rules::plan::Options;
-pub(crate) use rules::table::{Expiry, Listed, deleting, inner_names};
+pub(crate) use rules::table::{Expiry, deleting};
 pub(crate) use rules::text::{elements, has_outer, split};
 
 use crate::author::Error::{self, Refused};

@@ -6,6 +6,7 @@ use super::reach::Reached;
 use super::report::{Report, State, TableReport};
 use super::rules::names;
 use super::rules::plan::{Creation, Sql};
+use super::rules::writers::Inlets;
 use super::shards::Pace;
 use super::{Result, each_statement, quiet};
 use crate::author::Error::Refused;
@@ -146,13 +147,16 @@ impl Destination {
         let names = BTreeSet::from_iter(objects.everywhere().map(|it| &it.name));
         let mut present = old_tables.clone();
         present.retain(|old, _| names.contains(old));
-        let inlets = |tables: BTreeSet<String>| objects.inlets(&self.endpoint.database, &tables);
+        let inlets =
+            |tables: BTreeSet<String>| Inlets::of(objects.everywhere(), &self.endpoint.database, &tables);
         // Only an INSERT that began before the swap can still reach an old table. If none runs now, the next look is final.
         let writes = quiet::writes(&self.endpoint, &inlets(present.values().cloned().collect())).await?;
         let mut errors = self.late_rows(&present).await?;
         for (old, table) in present.iter().filter(|_| !writes.is_empty()) {
             let own = inlets(BTreeSet::from([table.clone()]));
-            if let Some(write) = writes.iter().find(|write| own.iter().any(|it| it.name == write.inlet)) {
+            if let Some(write) =
+                writes.iter().find(|write| own.objects.iter().any(|it| it.name == write.inlet))
+            {
                 let error = format!(
                     "{table} was published, but on the new cluster {}. That write may fail, or go to the old table {old}, which is kept. \
                      Stop what writes there, and run the command again",

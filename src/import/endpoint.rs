@@ -4,16 +4,17 @@ use super::Result;
 use super::rules::fit::{Column, Columns};
 use super::rules::marks::{Marks, Part};
 use super::rules::object::Object;
-use super::rules::writers::inlets;
 use crate::author::Error::{Refused, Unavailable};
 use crate::author::{Cluster, Reach, SERVER, Server, Session, Site};
-use crate::diff::Listed;
+use crate::clickhouse::sql::OWN_DATABASES;
 use publication_protocol::rebuild::candidate::redesign::deduplication::{ServerWindows, WINDOWS};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::listed::ListedTable;
 use publication_protocol::types::identity::is_beside_target;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -155,7 +156,7 @@ impl Endpoint {
 
     /// Gives what the database has on each server.
     pub(super) async fn objects(&self) -> Result<Objects> {
-        let (fields, database) = ([Listed::FIELDS, Object::FIELDS].join(", "), literal(&self.database));
+        let (fields, database) = ([ListedTable::FIELDS, Object::FIELDS].join(", "), literal(&self.database));
         let select = format!("SELECT {fields} FROM system.tables WHERE database = {database} ORDER BY name");
         let mut others = self.all.ask::<Object>(&select).await?;
         let names = BTreeSet::from_iter(others.values().flatten().map(|it| it.name.clone()));
@@ -164,6 +165,41 @@ impl Endpoint {
         }
         let own_id = self.server().id;
         Ok(Objects { own: others.remove(&own_id).unwrap_or_default(), own_id, others })
+    }
+
+    /// Gives the objects of all other databases that pass rows on to any table, on any server. They have only the fields that say where
+    /// the rows go, and the size of a Buffer table.
+    pub(super) async fn outside_forwarders(&self) -> Result<Vec<Object>> {
+        let engines =
+            Vec::from_iter(EngineClass::names(&EngineClass::FORWARDING).into_iter().map(literal)).join(", ");
+        let definition = "toValidUTF8(create_table_query)";
+        // The server prints a definition, or asks a table for its size, only where that is needed.
+        let selects = [
+            ("engine = 'Buffer'".to_owned(), definition, "ifNull(total_bytes, 0)"),
+            (format!("engine IN ({engines}) AND engine != 'Buffer'"), definition, "0"),
+            (format!("engine NOT IN ({engines}) AND notEmpty(dependencies_table)"), "''", "0"),
+        ]
+        .map(|(condition, definition, bytes)| {
+            format!(
+                "SELECT database, name, engine, {definition} AS create_table_query, toUInt64({bytes}) AS stored_bytes, \
+                 arrayZip(dependencies_database, dependencies_table) AS all_readers \
+                 FROM system.tables WHERE {OWN_DATABASES} AND database != {} AND {condition}",
+                literal(&self.database)
+            )
+        });
+        Ok(self.all.ask(&selects.join(" UNION ALL ")).await?.into_values().flatten().collect())
+    }
+
+    /// Fails unless `system.tables` shows the login all databases. Unlike CHECK GRANT, this works on every version.
+    pub(super) async fn check_sees_all_tables(&self) -> Result<()> {
+        match self.session().rows::<IgnoredAny>("EXISTS TABLE `any database`.`any table`", &[]).await {
+            Err(Refused(_)) => Err(Refused(
+                "your login there does not see the tables of other databases, which may pass rows on to this one. \
+                 Grant it SHOW TABLES, SHOW COLUMNS ON *.*"
+                    .to_owned(),
+            )),
+            answer => answer.map(drop),
+        }
     }
 
     pub(super) async fn columns(&self) -> Result<Columns> {
@@ -305,11 +341,6 @@ impl Objects {
     /// Whether the table, or the inner table of the view, has rows on any server.
     pub(super) fn has_rows(&self, name: &str) -> bool {
         self.of_each().any(|all| all.iter().any(|it| it.name == name && it.store(all).has_rows()))
-    }
-
-    /// Gives these tables, and what passes rows on to them on any server.
-    pub(super) fn inlets(&self, database: &str, tables: &BTreeSet<String>) -> Vec<&Object> {
-        self.of_each().flat_map(|all| inlets(all, database, tables)).collect()
     }
 
     /// Fails if only some servers have the object.

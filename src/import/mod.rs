@@ -48,6 +48,7 @@ use endpoint::Objects;
 use futures::{StreamExt, TryStreamExt};
 use rules::names;
 use rules::plan::Creation;
+use rules::writers::Inlets;
 use source::Source;
 use std::cell::{Cell, Ref};
 use std::collections::BTreeSet;
@@ -287,7 +288,11 @@ impl<'a> Import<'a> {
             async |table: &mut &mut Table| table.link_batches(shared, replaced.contains(&table.name)).await;
         each(working.iter_mut().filter(|it| it.is_inner()), link).await?;
         let objects = new.objects().await?;
-        let inlets = objects.inlets(&new.database, &working.iter().map(|it| it.name.clone()).collect());
+        let inlets = Inlets::of(
+            objects.everywhere(),
+            &new.database,
+            &working.iter().map(|it| it.name.clone()).collect(),
+        );
         if let Some(write) = quiet::writes(new, &inlets).await?.first() {
             return Err(Refused(format!(
                 "on the new cluster, {}. Nothing was published. Stop what writes there, and run the command again",

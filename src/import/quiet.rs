@@ -4,7 +4,7 @@ use super::Result;
 use super::endpoint::{Endpoint, POLL_MS};
 use super::fetches::Patience;
 use super::rules::object::Object;
-use super::rules::writers::{Statement, how_to_stop};
+use super::rules::writers::{Inlets, Statement, hidden};
 use super::source::Source;
 use crate::author::Error::Refused;
 use crate::wait::Wait;
@@ -48,9 +48,10 @@ pub(super) async fn stuck(
     patience: Patience<'_>,
 ) -> Result<Vec<String>> {
     let (behind, source) = (source.behind(tables, patience).await?, &source.endpoint);
-    let objects = source.objects().await?;
-    let inlets = objects.inlets(&source.database, tables);
-    let among = source.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
+    let (objects, outside) = (source.objects().await?, source.outside_forwarders().await?);
+    let inlets = Inlets::of(objects.everywhere().chain(&outside), &source.database, tables);
+    let own = inlets.objects.iter().filter(|inlet| inlet.database == source.database);
+    let among = source.among(BTreeSet::from_iter(own.map(|inlet| &inlet.name)));
     // The reason of a failure may quote a row.
     let failing = format!(
         "SELECT concat(mutation_id, ' of ', table) AS name FROM system.mutations WHERE NOT is_done AND latest_fail_reason != '' AND {among}"
@@ -58,9 +59,12 @@ pub(super) async fn stuck(
     let mut stuck = Vec::from_iter(source.names_anywhere(&failing).await?.iter().map(|mutation| {
         format!("on the source, the mutation {mutation} keeps failing, as system.mutations shows. End it with KILL MUTATION, or remove its cause")
     }));
-    if inlets.iter().any(|it| it.engine.is_distributed()) {
-        let blocked = format!(
-            "SELECT table AS name FROM system.distribution_queue WHERE data_files > 0 AND (is_blocked OR error_count > 0) AND {among}"
+    stuck.extend(BTreeSet::from_iter(hidden(&outside)).iter().map(|why| format!("on the source, {why}")));
+    if inlets.objects.iter().any(|inlet| inlet.engine.is_distributed()) {
+        let blocked = inlets.select(
+            "distribution_queue",
+            "table",
+            "data_files > 0 AND (is_blocked OR error_count > 0)",
         );
         stuck.extend(source.names_anywhere(&blocked).await?.iter().map(|name| {
             format!("on the source, {name} cannot send the rows in its queue, as system.distribution_queue shows. Remove that cause")
@@ -107,34 +111,40 @@ pub(super) async fn mutations(source: &Endpoint, tables: &BTreeSet<String>) -> R
 
 /// Says what is on its way.
 pub(super) async fn pending(source: &Endpoint, tables: &BTreeSet<String>) -> Result<BTreeSet<String>> {
-    let (objects, database) = (source.objects().await?, &source.database);
-    let inlets = objects.inlets(database, tables);
-    let among = source.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
+    let (objects, outside) = (source.objects().await?, source.outside_forwarders().await?);
+    let inlets = Inlets::of(objects.everywhere().chain(&outside), &source.database, tables);
     let mut pending = BTreeSet::from_iter(writes(source, &inlets).await?.into_iter().map(|it| it.what));
-    let mut places = vec![("mutations WHERE NOT is_done AND", "has an unfinished mutation")];
-    if inlets.iter().any(|it| it.engine.is_distributed()) {
+    pending.extend(hidden(&outside));
+    let own_mutations = format!("NOT is_done AND database = {}", literal(&source.database));
+    let mut places = vec![("mutations", own_mutations.as_str(), "has an unfinished mutation")];
+    if inlets.objects.iter().any(|inlet| inlet.engine.is_distributed()) {
         places.push((
-            "distribution_queue WHERE data_files > 0 AND",
+            "distribution_queue",
+            "data_files > 0",
             "has rows in its queue, which SYSTEM FLUSH DISTRIBUTED sends",
         ));
     }
-    for (place, what) in places {
-        let found = source
-            .names_anywhere(&format!("SELECT DISTINCT table AS name FROM system.{place} {among}"))
-            .await?;
+    for (place, condition, what) in places {
+        let found = source.names_anywhere(&inlets.select(place, "table", condition)).await?;
         pending.extend(found.iter().map(|name| format!("{name} {what}")));
     }
-    let buffers = inlets.iter().filter(|it| it.engine.is_buffer() && it.stored_bytes > 0);
-    pending.extend(
-        buffers.map(|it| format!("{} has rows in its buffer, which OPTIMIZE TABLE writes out", it.name)),
-    );
+    let buffers = inlets.objects.iter().filter(|inlet| inlet.engine.is_buffer() && inlet.stored_bytes > 0);
+    pending.extend(buffers.map(|buffer| {
+        format!("{} has rows in its buffer, which OPTIMIZE TABLE writes out", inlets.shown(buffer))
+    }));
     let mut refreshing = BTreeSet::new();
-    if inlets.iter().any(|it| it.is_refreshed()) {
-        let database = literal(database);
-        refreshing = source.names_anywhere(&format!("SELECT view AS name FROM system.view_refreshes WHERE database = {database} AND status != 'Disabled'")).await?;
+    if inlets.objects.iter().any(|inlet| inlet.is_refreshed()) {
+        refreshing =
+            source.names_anywhere(&inlets.select("view_refreshes", "view", "status != 'Disabled'")).await?;
     }
-    let is_stopped = |it: &Object| it.is_refreshed() && !refreshing.contains(&it.name);
-    pending.extend(inlets.iter().filter(|it| !is_stopped(it)).filter_map(|it| how_to_stop(it)));
+    let is_stopped = |inlet: &Object| inlet.is_refreshed() && !refreshing.contains(&inlets.shown(inlet));
+    pending.extend(
+        inlets
+            .objects
+            .iter()
+            .filter(|inlet| !is_stopped(inlet))
+            .filter_map(|inlet| inlets.how_to_stop(inlet)),
+    );
     Ok(pending)
 }
 
@@ -144,17 +154,17 @@ pub(super) struct Write {
     pub what: String,
 }
 
-pub(super) async fn writes(endpoint: &Endpoint, inlets: &[&Object]) -> Result<Vec<Write>> {
-    let names = BTreeSet::from_iter(inlets.iter().map(|it| &it.name));
-    let among = endpoint.among(names.iter().copied());
+pub(super) async fn writes(endpoint: &Endpoint, inlets: &Inlets<'_>) -> Result<Vec<Write>> {
     // An asynchronous insert leaves its queue to become a statement, so the queue is read first.
-    let select = format!("SELECT DISTINCT table AS name FROM system.asynchronous_inserts WHERE {among}");
+    let select = inlets.select("asynchronous_inserts", "table", "1");
     let queued = endpoint.names_anywhere(&select).await?.into_iter();
     let mut writes = Vec::from_iter(
         queued.map(|inlet| Write { what: format!("{inlet} has asynchronous inserts"), inlet }),
     );
     for statement in endpoint.all.ask::<Statement>(Statement::SELECT).await?.values().flatten() {
-        writes.extend(statement.written(&endpoint.database, &names).into_iter().map(|inlet| Write {
+        let written =
+            BTreeSet::from_iter(statement.written(&inlets.objects).iter().map(|inlet| inlets.shown(inlet)));
+        writes.extend(written.into_iter().map(|inlet| Write {
             what: format!("the query {} writes to {inlet}", statement.query_id),
             inlet,
         }));

@@ -5,12 +5,13 @@ use super::candidate::execute_on_holders;
 use super::definition::PLAIN_COLUMNS;
 use super::design::expression;
 use super::evolution::wider;
+use super::reads::listed;
 use super::target::{Column, columns, groups, replicas};
 use crate::author::{Error, Result, Session};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::has_name;
 use publication_protocol::sql::quoting::{identifier, literal};
-use serde::Deserialize;
+use publication_protocol::sql::table::listed::ListedTable;
 
 pub(super) struct Distributed {
     pub name: String,
@@ -95,16 +96,8 @@ fn default_name(target: &Target) -> String {
 
 /// Ordered by name.
 pub(super) async fn over(session: &Session, target: &Target) -> Result<Vec<Distributed>> {
-    #[derive(Deserialize)]
-    struct Row {
-        name: String,
-        engine_full: String,
-    }
-    let sql = format!(
-        "SELECT name, engine_full FROM system.tables WHERE database = {} AND engine = 'Distributed' ORDER BY name",
-        literal(&target.database)
-    );
-    let over_target = |Row { name, engine_full }| {
+    let condition = format!("database = {} AND engine = 'Distributed'", literal(&target.database));
+    let over_target = |ListedTable { name, engine_full, .. }| {
         let engine = Engine::parse(&engine_full);
         // A macro, such as {cluster}, stands for the cluster that the table is published on.
         let cluster =
@@ -115,7 +108,7 @@ pub(super) async fn over(session: &Session, target: &Target) -> Result<Vec<Distr
             key: engine.arguments.get(3).cloned(),
         })
     };
-    Ok(session.rows(&sql, &[]).await?.into_iter().filter_map(over_target).collect())
+    Ok(listed(session, &condition).await?.into_iter().filter_map(over_target).collect())
 }
 
 /// For a target without a Distributed table that has a sharding key.

@@ -7,72 +7,40 @@ use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{Token, has_name, spanned, tokenize};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
-use serde::Deserialize;
+use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::listed::ListedTable;
+use publication_protocol::sql::table::view::{inner_names, qualified};
 use std::collections::BTreeSet;
 
 /// The table functions that read tables which the server does not list for the query.
 const FUNCTIONS: [&str; 5] = ["merge", "cluster", "clusterAllReplicas", "remote", "remoteSecure"];
 
-/// A row of `system.tables`.
-#[derive(Deserialize)]
-pub(super) struct Table {
-    pub database: String,
-    pub name: String,
-    pub engine: String,
-    pub engine_full: String,
-    pub as_select: String,
-    uuid: String,
-    /// Empty unless it is a materialized view.
-    view_definition: String,
+/// The rows of `system.tables` that the user sees and that meet the condition, ordered by name.
+pub(super) async fn listed(session: &Session, condition: &str) -> Result<Vec<ListedTable>> {
+    let fields = ListedTable::FIELDS;
+    session
+        .rows(&format!("SELECT {fields} FROM system.tables WHERE {condition} ORDER BY database, name"), &[])
+        .await
 }
 
-impl Table {
-    pub(super) async fn all(session: &Session, condition: &str) -> Result<Vec<Self>> {
-        let sql = format!(
-            "SELECT database, name, engine, engine_full, as_select, uuid, \
-             if(engine = 'MaterializedView', create_table_query, '') AS view_definition FROM system.tables WHERE {condition}"
-        );
-        session.rows(&sql, &[]).await
+/// The tables whose rows a Merge table, a Buffer table or a materialized view shows, as far as the user sees them.
+pub(super) async fn behind(session: &Session, table: &ListedTable) -> Result<Vec<ListedTable>> {
+    if table.engine.class() == EngineClass::Merge {
+        return merged(session, &Engine::parse(&table.engine_full), &table.database).await;
     }
+    let inner =
+        inner_names(&table.name, &table.uuid).map(|inner| TableName { table: inner, ..table.full_name() });
+    named(session, table.destination().map_or(inner.into(), |to| vec![to])).await
+}
 
-    pub(super) fn full_name(&self) -> TableName {
-        TableName { database: self.database.clone(), table: self.name.clone() }
-    }
-
-    /// The tables whose rows a Merge table, a Buffer table or a materialized view shows, as far as the user sees them.
-    pub(super) async fn behind(&self, session: &Session) -> Result<Vec<Self>> {
-        let engine = Engine::parse(&self.engine_full);
-        let stores = match self.engine.as_str() {
-            "Merge" => return merged(session, &engine, &self.database).await,
-            "Buffer" => Vec::from_iter(engine.text(0).zip(engine.text(1))),
-            _ => self.stores_of_view(),
-        };
-        Self::named(session, stores).await
-    }
-
-    /// The table after `TO`, or else the names that an inner table can have.
-    fn stores_of_view(&self) -> Vec<(String, String)> {
-        let tokens = tokenize(&self.view_definition).unwrap_or_default();
-        let head = tokens.split(|token| *token == Token::Symbol('(')).next().unwrap_or_default();
-        let to = head.windows(4).find(|four| four[0] == Token::Word("TO".to_owned()));
-        match to.and_then(|four| qualified(&four[1..])) {
-            Some(name) => vec![name],
-            None => [format!(".inner_id.{}", self.uuid), format!(".inner.{}", self.name)]
-                .map(|inner| (self.database.clone(), inner))
-                .into(),
-        }
-    }
-
-    /// Each name is a database and a table.
-    async fn named(session: &Session, names: Vec<(String, String)>) -> Result<Vec<Self>> {
-        let condition = |(database, table): &(String, String)| {
-            format!("(database = {} AND name = {})", literal(database), literal(table))
-        };
-        let conditions: BTreeSet<String> = names.iter().map(condition).collect();
-        match conditions.is_empty() {
-            true => Ok(Vec::new()),
-            false => Self::all(session, &Vec::from_iter(conditions).join(" OR ")).await,
-        }
+async fn named(session: &Session, names: Vec<TableName>) -> Result<Vec<ListedTable>> {
+    let condition = |TableName { database, table }: &TableName| {
+        format!("(database = {} AND name = {})", literal(database), literal(table))
+    };
+    let conditions: BTreeSet<String> = names.iter().map(condition).collect();
+    match conditions.is_empty() {
+        true => Ok(Vec::new()),
+        false => listed(session, &Vec::from_iter(conditions).join(" OR ")).await,
     }
 }
 
@@ -81,7 +49,7 @@ pub(super) async fn read_by(
     session: &Session,
     target: &Target,
     select: &str,
-) -> Result<(Vec<Table>, Vec<Engine>)> {
+) -> Result<(Vec<ListedTable>, Vec<Engine>)> {
     let tree =
         explain(session, target, &format!("QUERY TREE {select}"), &[("allow_experimental_analyzer", "1")])
             .await;
@@ -96,19 +64,20 @@ pub(super) async fn read_by(
     };
     // Names are not quoted, so any dot may end that of the database.
     let splits = values("TABLE id: ", ", table_name: ").flat_map(|name| {
-        name.match_indices('.').map(|(at, _)| (name[..at].to_owned(), name[at + 1..].to_owned()))
+        name.match_indices('.')
+            .map(|(at, _)| TableName { database: name[..at].to_owned(), table: name[at + 1..].to_owned() })
     });
     let mut calls = calls(select);
     calls.retain(|call| values("TABLE_FUNCTION id: ", ", table_function_name: ").any(|it| it == call.name));
-    Ok((Table::named(session, splits.collect()).await?, calls))
+    Ok((named(session, splits.collect()).await?, calls))
 }
 
 /// Every table whose name is a word of the text.
-async fn mentioned(session: &Session, target: &Target, select: &str) -> Result<Vec<Table>> {
+async fn mentioned(session: &Session, target: &Target, select: &str) -> Result<Vec<ListedTable>> {
     let mut databases = session.names("SELECT name FROM system.databases").await?;
     databases.retain(|database| has_name(select, database));
     let list = Vec::from_iter(databases.iter().chain([&target.database]).map(|it| literal(it))).join(", ");
-    let mut tables = Table::all(session, &format!("database IN ({list})")).await?;
+    let mut tables = listed(session, &format!("database IN ({list})")).await?;
     tables.retain(|table| has_name(select, &table.name));
     Ok(tables)
 }
@@ -125,7 +94,11 @@ fn calls(select: &str) -> Vec<Engine> {
 }
 
 /// The tables that a Merge table or `merge()` reads. An argument that is not a constant may mean any name.
-pub(super) async fn merged(session: &Session, merge: &Engine, own_database: &str) -> Result<Vec<Table>> {
+pub(super) async fn merged(
+    session: &Session,
+    merge: &Engine,
+    own_database: &str,
+) -> Result<Vec<ListedTable>> {
     let matches = |column: &str, pattern: Option<String>| {
         format!("match({column}, {})", literal(&pattern.unwrap_or_default()))
     };
@@ -138,7 +111,7 @@ pub(super) async fn merged(session: &Session, merge: &Engine, own_database: &str
         _ => is(own_database),
     };
     let names = matches("name", merge.text(merge.arguments.len().saturating_sub(1)));
-    Table::all(session, &format!("{databases} AND {names}")).await
+    listed(session, &format!("{databases} AND {names}")).await
 }
 
 /// The cluster and the local table of a Distributed table or of `cluster()`, unless they are not constants.
@@ -146,20 +119,9 @@ pub(super) fn distributed(engine: &Engine) -> Option<(String, TableName)> {
     if !engine.name.is_distributed() && !engine.name.starts_with("cluster") {
         return None;
     }
-    let (database, table) = match engine.text(1) {
-        Some(database) => (database, engine.text(2)?),
+    let local = match engine.text(1) {
+        Some(database) => TableName { database, table: engine.text(2)? },
         None => qualified(&tokenize(engine.arguments.get(1)?)?)?,
     };
-    Some((engine.text(0)?, TableName { database, table })).filter(|(_, it)| !it.database.is_empty())
-}
-
-/// The two names of `database.table`.
-fn qualified(tokens: &[Token]) -> Option<(String, String)> {
-    use Token::{Quoted, Symbol, Word};
-    match tokens {
-        [Word(database) | Quoted(database), Symbol('.'), Word(table) | Quoted(table)] => {
-            Some((database.clone(), table.clone()))
-        }
-        _ => None,
-    }
+    Some((engine.text(0)?, local)).filter(|(_, local)| !local.database.is_empty())
 }

@@ -2,6 +2,7 @@
 
 use super::Target;
 use super::definition::Definition;
+use super::reads::listed;
 use crate::author::{Error, Result, Session, on_each_replica};
 use publication_protocol::observation::rebuild::Table;
 use publication_protocol::rebuild::candidate::redesign::difference::{alter_instead, difference};
@@ -11,6 +12,7 @@ use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::secrets::Masked;
 use publication_protocol::sql::shape::Shape;
+use publication_protocol::sql::table::listed::ListedTable;
 
 fn option(field: Field) -> &'static str {
     match field {
@@ -106,15 +108,15 @@ impl Target {
     async fn family(&self, session: &Session) -> Result<Vec<Table>> {
         let condition =
             format!("database = {} AND startsWith(name, {})", literal(&self.database), literal(&self.table));
-        let table = |it: Listed| Table {
-            name: TableName { database: it.database, table: it.name },
+        let table = |it: ListedTable| Table {
+            name: it.full_name(),
             engine: it.engine,
             engine_full: it.engine_full,
             create_query: it.create_table_query,
             in_replicated_database: self.in_replicated_database,
             ..Table::default()
         };
-        Ok(Listed::all(session, &condition).await?.into_iter().map(table).collect())
+        Ok(listed(session, &condition).await?.into_iter().map(table).collect())
     }
 
     pub(crate) fn alter_instead(&self, other: &Self) -> Result<Option<String>> {
@@ -140,30 +142,6 @@ impl Target {
     }
 }
 
-#[derive(serde::Deserialize)]
-struct Listed {
-    database: String,
-    name: String,
-    engine: String,
-    engine_full: String,
-    create_table_query: String,
-}
-
-impl Listed {
-    async fn all(session: &Session, condition: &str) -> Result<Vec<Self>> {
-        let sql = format!(
-            "SELECT database, name, engine, engine_full, create_table_query FROM system.tables WHERE {condition} ORDER BY database, name"
-        );
-        session.rows(&sql, &[]).await
-    }
-
-    /// Database and name of the table that a Distributed table is over.
-    fn local(&self) -> Option<(String, String)> {
-        let engine = Engine::parse(&self.engine_full);
-        engine.text(1).zip(engine.text(2)).filter(|_| engine.name.is_distributed())
-    }
-}
-
 /// Database and name of each table that TABLE or DATABASE.TABLE can mean. A Distributed table stands for its local table.
 pub(crate) async fn locate(
     session: &Session,
@@ -173,8 +151,10 @@ pub(crate) async fn locate(
     let within = database.map_or("!= 'system'".to_owned(), |database| format!("= {}", literal(database)));
     let condition =
         format!("database {within} AND (name = {0} OR concat(database, '.', name) = {0})", literal(name));
-    let found = Listed::all(session, &condition).await?;
-    Ok(found.into_iter().map(|it| it.local().unwrap_or((it.database, it.name))).collect())
+    let found = listed(session, &condition).await?;
+    let local = |table: &ListedTable| table.destination().filter(|_| table.engine.is_distributed());
+    let names = found.iter().map(|table| local(table).unwrap_or_else(|| table.full_name()));
+    Ok(names.map(|TableName { database, table }| (database, table)).collect())
 }
 
 /// Database and name of each Distributed table over this one.
@@ -183,7 +163,7 @@ pub(crate) async fn distributed_over(
     database: &str,
     table: &str,
 ) -> Result<Vec<(String, String)>> {
-    let mut found = Listed::all(session, "engine = 'Distributed'").await?;
-    found.retain(|it| it.local() == Some((database.to_owned(), table.to_owned())));
+    let mut found = listed(session, "engine = 'Distributed'").await?;
+    found.retain(|it| it.destination().is_some_and(|to| to.database == database && to.table == table));
     Ok(found.into_iter().map(|it| (it.database, it.name)).collect())
 }

@@ -2,7 +2,7 @@
 
 use super::backlog::Backlog;
 use super::copies::{Copies, differ_in_a_shard};
-use super::reads::{Table, distributed, merged, read_by};
+use super::reads::{behind, distributed, listed, merged, read_by};
 use super::{Query, Target};
 use crate::author::{Error, Result, Session, on_each_replica};
 use crate::wait::Wait;
@@ -13,6 +13,7 @@ use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::table::class::EngineClass::{
     Buffer, Dictionary, Distributed, Join, Local, Log, MaterializedView, Merge, MergeTree, Set, View,
 };
+use publication_protocol::sql::table::listed::ListedTable;
 use publication_protocol::types::identity::RETIRED_INFIX;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,14 +50,18 @@ impl Sources {
             match table.engine.class() {
                 View => pending.extend(sources.follow(session, target, &table.as_select).await?),
                 Distributed => sources.add_distributed(&Engine::parse(&table.engine_full), &shown),
-                Buffer if flushes_into(&table.engine_full, target) => {
+                Buffer
+                    if table
+                        .destination()
+                        .is_some_and(|to| to.database == target.database && to.table == target.table) =>
+                {
                     return Err(Error::Refused(format!(
                         "the query reads the Buffer table {shown}, whose next flush would insert its rows into {} a second time. Flush it with OPTIMIZE TABLE, and read the target instead",
                         target.shown()
                     )));
                 }
                 Buffer | MaterializedView | Merge => {
-                    let behind = table.behind(session).await?;
+                    let behind = behind(session, &table).await?;
                     if behind.is_empty() {
                         sources.unknown(&format!("the tables behind {shown}"));
                     }
@@ -155,7 +160,7 @@ impl Sources {
     }
 
     /// Notes what one SELECT reads on other servers, and gives the tables that it reads on this one.
-    async fn follow(&mut self, session: &Session, target: &Target, select: &str) -> Result<Vec<Table>> {
+    async fn follow(&mut self, session: &Session, target: &Target, select: &str) -> Result<Vec<ListedTable>> {
         let is_lookup =
             |word: &String| ["dict", "joinget"].iter().any(|start| word.to_lowercase().starts_with(start));
         let calls_a_lookup = |pair: &[(Token, _)]| matches!(pair, [(Token::Word(word), _), (Token::Symbol('('), _)] if is_lookup(word));
@@ -189,8 +194,8 @@ async fn check_replicas(session: &Session, target: &Target, name: &TableName) ->
         return Ok(());
     }
     let is_it = format!("database = {} AND name = {}", literal(&name.database), literal(&name.table));
-    let is_plain = |table: &Table| stores_rows(&table.engine) && !table.engine.is_replicated();
-    if !Table::all(session, &is_it).await?.iter().any(is_plain) {
+    let is_plain = |table: &ListedTable| stores_rows(&table.engine) && !table.engine.is_replicated();
+    if !listed(session, &is_it).await?.iter().any(is_plain) {
         return Ok(());
     }
     let shown = format!("{}.{}", name.database, name.table);
@@ -212,7 +217,7 @@ fn stores_rows(engine: &str) -> bool {
 async fn check_copies(
     session: &Session,
     target: &Target,
-    table: &Table,
+    table: &ListedTable,
     may_be_joined: bool,
 ) -> Result<bool> {
     let name = table.full_name();
@@ -220,9 +225,8 @@ async fn check_copies(
     if !copies.may_have_rows_elsewhere() {
         return Ok(false);
     }
-    let is_over =
-        |it: &Table| distributed(&Engine::parse(&it.engine_full)).is_some_and(|(_, local)| local == name);
-    let all = Table::all(session, "engine = 'Distributed' ORDER BY database, name").await?;
+    let is_over = |over: &ListedTable| over.destination().as_ref() == Some(&name);
+    let all = listed(session, "engine = 'Distributed'").await?;
     let over = all.into_iter().find(is_over).filter(|_| target.shards > 1);
     // A Distributed table says that the shards add up, even if they are equal.
     let elsewhere = match over.is_some() && !may_be_joined {
@@ -253,11 +257,6 @@ async fn check_copies(
         "the query reads the local table {shown} on {}, but {elsewhere}. {remedy}{join}",
         session.label()
     )))
-}
-
-fn flushes_into(engine_full: &str, target: &Target) -> bool {
-    let engine = Engine::parse(engine_full);
-    engine.text(0).as_ref() == Some(&target.database) && engine.text(1).as_ref() == Some(&target.table)
 }
 
 pub(super) async fn explain(

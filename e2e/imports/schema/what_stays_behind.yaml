@@ -3,6 +3,7 @@ steps:
       CREATE TABLE events ENGINE = MergeTree PARTITION BY id ORDER BY id AS SELECT number AS id FROM numbers(2);
       ALTER TABLE events DETACH PARTITION 0;
       CREATE DATABASE $db_hidden;
+      REVOKE ALL ON $db_hidden.* FROM $reader;
       CREATE MATERIALIZED VIEW $db_hidden.feed ENGINE = Null AS SELECT id FROM $db.events;
       CREATE DATABASE $db_seen;
       GRANT SELECT ON $db_seen.* TO $reader;

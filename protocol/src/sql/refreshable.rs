@@ -2,6 +2,7 @@
 
 use super::lexer::{Token, lex};
 use super::parse::TableName;
+use super::table::view::Clauses;
 
 /// The shortest length in seconds of each time unit in a REFRESH clause.
 const UNITS: [(&str, u64); 7] = [
@@ -32,37 +33,22 @@ impl Refreshable {
     /// Gives `None` unless this creates a refreshable view. The text may end before the columns.
     pub fn of(create: &str) -> Option<Self> {
         let tokens = lex(create);
-        // The first six tokens are `CREATE MATERIALIZED VIEW db.name`, and the columns or the query end the clauses.
-        let clauses = tokens.get(6..)?.split(|it| *it == Token::Symbol('(') || it.is_word("AS")).next()?;
-        clauses.first().filter(|it| it.is_word("REFRESH"))?;
-        // A word beside a dot is the name of a database or a table.
-        let is_dot = |at: usize| clauses.get(at) == Some(&Token::Symbol('.'));
-        let is_keyword =
-            |at: usize, word: &str| clauses[at].is_word(word) && !is_dot(at - 1) && !is_dot(at + 1);
-        let after =
-            |word: &str| (1..clauses.len()).find(|at| is_keyword(*at, word)).map(|at| &clauses[at + 1..]);
-        let to = match after("TO") {
-            Some(
-                [
-                    Token::Word(database) | Token::Quoted(database),
-                    Token::Symbol('.'),
-                    Token::Word(table) | Token::Quoted(table),
-                    ..,
-                ],
-            ) => Some(TableName { database: database.clone(), table: table.clone() }),
-            _ => None,
-        };
+        let clauses = Clauses::of(&tokens)?;
+        clauses.0.first().filter(|it| it.is_word("REFRESH"))?;
         let is_off = |value: &Token| value.is_word("0") || value.is_word("false");
         // The schedule follows REFRESH EVERY or REFRESH AFTER.
-        let schedule = clauses.get(2..).unwrap_or_default();
+        let schedule = clauses.0.get(2..).unwrap_or_default();
         Some(Self {
             period_seconds: schedule.chunks(2).map_while(seconds).fold(0, u64::saturating_add),
-            appends: after("APPEND").is_some(),
-            is_incremental: after("APPEND")
+            appends: clauses.after("APPEND").is_some(),
+            is_incremental: clauses
+                .after("APPEND")
                 .and_then(<[_]>::first)
                 .is_some_and(|it| it.is_word("INCREMENTAL")),
-            to,
-            has_all_replicas: after("all_replicas").is_some_and(|rest| !rest.get(1).is_some_and(is_off)),
+            to: clauses.to(),
+            has_all_replicas: clauses
+                .after("all_replicas")
+                .is_some_and(|rest| !rest.get(1).is_some_and(is_off)),
         })
     }
 

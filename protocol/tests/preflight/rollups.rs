@@ -10,7 +10,11 @@ use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::identity::Names;
 
 /// Whether N-10 blocks, with these partition keys of the target and of the rollup, and these results of the view.
-fn is_blocked(terms: &Terms, [source_key, rollup_key]: [&str; 2], results: &str) -> bool {
+fn is_blocked(terms: &Terms, keys: [&str; 2], results: &str) -> bool {
+    is_blocked_by(terms, keys, &format!("SELECT {results} FROM db.t GROUP BY ALL"))
+}
+
+fn is_blocked_by(terms: &Terms, [source_key, rollup_key]: [&str; 2], query: &str) -> bool {
     let define = |name: &str, engine: &str, create_query: String| Definition {
         name: table("db", name),
         engine: engine.into(),
@@ -22,9 +26,7 @@ fn is_blocked(terms: &Terms, [source_key, rollup_key]: [&str; 2], results: &str)
         );
         define(name, "MergeTree", text)
     };
-    let view = format!(
-        "CREATE MATERIALIZED VIEW db.mv TO db.sums (`day` Date) AS SELECT {results} FROM db.t GROUP BY ALL"
-    );
+    let view = format!("CREATE MATERIALIZED VIEW db.mv TO db.sums (`day` Date) AS {query}");
     let mut answer = unobstructed(2, true);
     for replica in &mut answer.replicas {
         replica.definitions = vec![
@@ -88,5 +90,19 @@ fn the_partitions_of_a_rollup_must_cover_what_changes() {
             !is_covered,
             "{keys:?}, {results}: {of_source} in {of_rollup}"
         );
+    }
+}
+
+// proves: N-10
+#[test]
+fn a_table_that_a_view_only_joins_needs_no_risk() {
+    for (query, blocks) in [
+        ("SELECT day FROM db.clicks INNER JOIN db.t USING (site)", false),
+        ("SELECT day FROM db.clicks WHERE site IN (SELECT site FROM db.t)", false),
+        ("SELECT day FROM db.t INNER JOIN db.clicks USING (site)", true),
+        ("WITH own AS (SELECT day FROM db.t) SELECT day FROM own INNER JOIN db.clicks USING (day)", true),
+        ("SELECT day FROM db.clicks UNION ALL SELECT day FROM db.t", true),
+    ] {
+        assert_eq!(is_blocked_by(&Terms::default(), ["day", "day"], query), blocks, "{query}");
     }
 }

@@ -483,7 +483,7 @@ pub fn server() -> Inner {
 
 /// For reads over all databases: those whose tables are the server's own. The tables of any other one are asked of another
 /// server (MySQL, PostgreSQL, a catalog), and the whole read fails or hangs while that is away.
-const OWN_DATABASES: &str = "database IN (SELECT name FROM system.databases \
+pub(crate) const OWN_DATABASES: &str = "database IN (SELECT name FROM system.databases \
      WHERE engine IN ('Atomic', 'Lazy', 'Memory', 'Ordinary', 'Overlay', 'Replicated', 'Shared'))";
 
 /// The condition for the tables with an engine of these classes. In a database with `lazy_load_tables`, 26.3 shows a table as a

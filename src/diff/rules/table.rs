@@ -8,8 +8,8 @@ use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{from_first_bracket, outer_parts, split_arguments, unquoted};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
-use publication_protocol::sql::refreshable::Refreshable;
 use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::listed::ListedTable;
 use serde::Deserialize;
 
 /// What FINAL does with the rows of one sorting key.
@@ -25,59 +25,6 @@ pub(in crate::diff) enum Merging {
     Collapsing {
         sign: String,
     },
-}
-
-/// A row of `system.tables`.
-#[derive(Debug, Clone, Default, Deserialize, PartialEq, Eq)]
-pub(crate) struct Listed {
-    pub name: String,
-    pub uuid: String,
-    pub engine: String,
-    pub engine_full: String,
-    pub create_table_query: String,
-    pub as_select: String,
-    pub sorting_key: String,
-    pub partition_key: String,
-}
-
-impl Listed {
-    pub(crate) const FIELDS: &str =
-        "name, uuid, engine, engine_full, create_table_query, as_select, sorting_key, partition_key";
-
-    /// Gives the table that has the rows of a Distributed table or of a materialized view with TO, and the cluster of the former.
-    pub(crate) fn leads_to(&self) -> Option<(TableName, Option<String>)> {
-        if self.engine.is_distributed() {
-            let engine = Engine::parse(&self.engine_full);
-            return Some((TableName { database: engine.text(1)?, table: engine.text(2)? }, engine.text(0)));
-        }
-        let create = &self.create_table_query;
-        let words = Vec::from_iter(
-            outer_parts(create).into_iter().map(|it| &create[it]).take_while(|it| *it != "AS"),
-        );
-        let to = words.windows(4).find(|it| self.is_materialized_view() && it[0] == "TO" && it[2] == ".")?;
-        Some((TableName { database: unquoted(to[1]), table: unquoted(to[3]) }, None))
-    }
-
-    pub(crate) fn is_materialized_view(&self) -> bool {
-        self.engine.is_materialized_view()
-    }
-
-    pub(crate) fn refreshable(&self) -> Option<Refreshable> {
-        self.is_materialized_view().then(|| Refreshable::of(&self.create_table_query))?
-    }
-
-    /// Gives the table of this database whose rows each refresh of this view replaces. Without TO, that is the view itself.
-    pub(crate) fn replaced_table(&self, database: &str) -> Option<String> {
-        match self.refreshable().filter(|it| !it.appends)?.to {
-            Some(to) => (to.database == database).then_some(to.table),
-            None => Some(self.name.clone()),
-        }
-    }
-}
-
-/// Gives the names that the inner table of a materialized view without TO can have.
-pub(crate) fn inner_names(view: &str, uuid: &str) -> [String; 2] {
-    [format!(".inner_id.{uuid}"), format!(".inner.{view}")]
 }
 
 #[derive(Debug, Clone, Default, Deserialize, PartialEq, Eq)]
@@ -152,7 +99,7 @@ pub(in crate::diff) struct Table {
 impl Table {
     pub(in crate::diff) fn of(
         name: TableName,
-        listed: &Listed,
+        listed: &ListedTable,
         mut columns: Vec<Column>,
         zone: &str,
     ) -> Result<Self, String> {
@@ -289,15 +236,14 @@ pub(super) mod tests {
         engine: &str,
         [sorting_key, partition_key]: [&str; 2],
     ) -> Table {
-        let listed = Listed {
+        let listed = ListedTable {
             name: "t".to_owned(),
-            uuid: String::new(),
             engine: Engine::parse(engine).name,
             engine_full: engine.to_owned(),
             create_table_query: "CREATE TABLE d.t ()".to_owned(),
-            as_select: String::new(),
             sorting_key: sorting_key.to_owned(),
             partition_key: partition_key.to_owned(),
+            ..ListedTable::default()
         };
         let column = |(name, data_type): &(&str, &str)| Column {
             name: (*name).to_owned(),

@@ -94,8 +94,8 @@ impl Schema<'_> {
 
     /// A materialized view runs only on the server that takes the INSERT, and a table such as a `Join` passes no rows on.
     fn lone_inserts(&self, view: &Object) -> String {
-        let written = match view.leads_to() {
-            Some((name, _)) if name.database == self.old_database => {
+        let written = match view.destination() {
+            Some(name) if name.database == self.old_database => {
                 self.objects.iter().find(|table| table.name == name.table)
             }
             Some(_) => None,

@@ -48,7 +48,7 @@ impl Schema<'_> {
             view.is_materialized_view() && self.objects.iter().all(|it| it.name != view.name)
         };
         let refusal = |view: &Object| {
-            let (name, (to, _)) = (&view.name, view.leads_to()?);
+            let (name, to) = (&view.name, view.destination()?);
             let is_imported = self.objects.iter().any(|it| it.name == to.table && scope.includes(it));
             (to.database == self.database && is_imported).then(|| {
                 format!(
@@ -170,8 +170,8 @@ fn meaning(object: &Object) -> String {
         Some(refresh) if refresh.appends => "appends",
         Some(_) => "replaces",
     };
-    let head = match object.leads_to() {
-        Some((to, _)) => {
+    let head = match object.destination() {
+        Some(to) => {
             format!("MATERIALIZED VIEW {refresh} TO {}.{}", identifier(&to.database), identifier(&to.table))
         }
         None => format!("VIEW {refresh}"),

@@ -2,7 +2,6 @@
 
 use super::object::Object;
 use publication_protocol::sql::lexer::{Token, spanned};
-use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -129,21 +128,6 @@ pub(in crate::import) fn clusters(text: &str) -> Vec<(String, Range<usize>)> {
     named.filter_map(|(_, (token, at))| Some((word_or_text(token)?.clone(), at.clone()))).collect()
 }
 
-/// Gives the tables that stand after FROM or JOIN in a query, as the server prints it.
-pub(super) fn tables_read(query: &str) -> Vec<TableName> {
-    let tokens = Vec::from_iter(spanned(query).into_iter().map(|(token, _)| token));
-    let is = |token: &Token, words: &[&str]| matches!(token, Token::Word(it) if words.contains(&it.as_str()));
-    let read = tokens.windows(5).filter(|it| {
-        is(&it[1], &["FROM", "JOIN"])
-            && !is(&it[0], &["ARRAY", "DISTINCT", "FILL"])
-            && it[3] == Token::Symbol('.')
-    });
-    read.filter_map(|it| {
-        Some(TableName { database: word_or_text(&it[2])?.clone(), table: word_or_text(&it[4])?.clone() })
-    })
-    .collect()
-}
-
 /// Gives a definition with the cluster `new` in place of each of the `old` ones.
 pub(super) fn on_cluster(text: &str, old: &BTreeSet<String>, new: &str) -> String {
     let mut text = text.to_owned();
@@ -207,12 +191,5 @@ mod tests {
         ] {
             assert_eq!(moved(text, "d", "new", &all), expected);
         }
-    }
-
-    #[test]
-    fn a_column_is_not_taken_for_a_table() {
-        let query =
-            "SELECT a IS DISTINCT FROM d.a FROM d.t AS d ARRAY JOIN d.b INNER JOIN other.`u v` USING (a)";
-        assert_eq!(Vec::from_iter(tables_read(query).into_iter().map(|it| it.table)), ["t", "u v"]);
     }
 }

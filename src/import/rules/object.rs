@@ -1,11 +1,13 @@
 //! A table, view or dictionary of a database: what an import does with it, and which others it needs.
 
-use super::mention::{CLUSTER_FUNCTIONS, clusters, mentions, tables_read};
-use crate::diff::{Listed, has_outer, inner_names, split};
+use super::mention::{CLUSTER_FUNCTIONS, clusters, mentions};
+use crate::diff::{has_outer, split};
 use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{Token, outer_parts, spanned};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::listed::ListedTable;
+use publication_protocol::sql::table::view::{inner_names, tables_read};
 use publication_protocol::sql::walk::parenthesised;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -32,9 +34,10 @@ const HIDDEN: &str = "'[HIDDEN]'";
 
 /// A row of `system.tables`.
 #[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
 pub(in crate::import) struct Object {
     #[serde(flatten)]
-    pub listed: Listed,
+    pub listed: ListedTable,
     pub primary_key: String,
     pub sampling_key: String,
     pub storage_policy: String,
@@ -55,9 +58,9 @@ pub(in crate::import) struct Object {
 }
 
 impl Deref for Object {
-    type Target = Listed;
+    type Target = ListedTable;
 
-    fn deref(&self) -> &Listed {
+    fn deref(&self) -> &ListedTable {
         &self.listed
     }
 }
@@ -97,7 +100,8 @@ impl Object {
             Some("DICTIONARY") => "Dictionary",
             _ => words.windows(3).find(|it| it[..2] == ["ENGINE", "="]).map_or("", |it| it[2]),
         };
-        let listed = Listed { name, engine: engine.to_owned(), create_table_query, ..Listed::default() };
+        let listed =
+            ListedTable { name, engine: engine.to_owned(), create_table_query, ..ListedTable::default() };
         Self { listed, is_detached: true, ..Self::default() }
     }
 
@@ -152,7 +156,7 @@ impl Object {
     }
 
     pub(in crate::import) fn has_inner_table(&self) -> bool {
-        self.is_materialized_view() && self.leads_to().is_none()
+        self.is_materialized_view() && self.destination().is_none()
     }
 
     /// Gives the inner table of a view without TO, and any other object itself. `all` is its database on the same server.
@@ -188,7 +192,7 @@ impl Object {
 
     /// Gives the tables that a view reads or writes, in any database.
     pub(in crate::import) fn tables_used(&self) -> Vec<TableName> {
-        let written = self.leads_to().filter(|_| self.is_materialized_view()).map(|(name, _)| name);
+        let written = self.destination().filter(|_| self.is_materialized_view());
         tables_read(&self.as_select).into_iter().chain(written).collect()
     }
 
@@ -287,12 +291,12 @@ pub(super) mod tests {
     use super::*;
 
     pub(in crate::import::rules) fn object(name: &str, engine_full: &str, create: &str) -> Object {
-        let listed = Listed {
+        let listed = ListedTable {
             name: name.to_owned(),
             engine: Engine::parse(engine_full).name,
             engine_full: engine_full.to_owned(),
             create_table_query: create.to_owned(),
-            ..Listed::default()
+            ..ListedTable::default()
         };
         Object { listed, ..Object::default() }
     }

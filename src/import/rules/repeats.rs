@@ -88,7 +88,7 @@ impl Schema<'_> {
             return Vec::new();
         }
         let has_views = self.objects.iter().filter(|object| object.is_materialized_view()).any(|view| {
-            tables.contains(&view.leads_to().map_or_else(|| view.name.clone(), |(to, _)| to.table).as_str())
+            tables.contains(&view.destination().map_or_else(|| view.name.clone(), |to| to.table).as_str())
         });
         let more = if tables.len() > SHOWN_TABLES { " and others" } else { "" };
         let tables = tables[..tables.len().min(SHOWN_TABLES)].join(", ") + more;

@@ -20,7 +20,7 @@ use super::rules::object::{Object, Surroundings};
 use super::rules::plan::Plan;
 use super::rules::risk::Risk;
 use super::rules::schema::Schema;
-use super::rules::writers::{how_to_stop, inlets};
+use super::rules::writers::Inlets;
 use super::source::Replicas;
 use super::table::Table;
 use super::{Import, Result, each, quiet};
@@ -247,6 +247,7 @@ impl Import<'_> {
     async fn check_writers(&self, old: &Objects, report: &mut Report) -> Result<()> {
         let (source, names) = (&self.shared.source.endpoint, self.names());
         let of_source = async {
+            source.check_sees_all_tables().await?;
             quiet::pending(source, &names).await?;
             let stuck =
                 quiet::stuck(&self.shared.source, &names, self.shared.patience.at_most(STUCK_AFTER)).await?;
@@ -255,18 +256,21 @@ impl Import<'_> {
             report
                 .warnings
                 .extend(running.iter().map(|it| format!("--finish waits for the source's mutation {it}")));
+            let outside = source.outside_forwarders().await?;
+            let inlets = Inlets::of(old.everywhere().chain(&outside), &source.database, &names);
+            let writers =
+                BTreeSet::from_iter(inlets.objects.iter().filter_map(|inlet| inlets.how_to_stop(inlet)));
+            report.warnings.extend(writers.iter().map(|it| format!("{it}, when you stop the writers")));
             Ok(stuck)
         };
-        let of_new = quiet::writes(&self.shared.destination.endpoint, &[]).await.map(|_| Vec::new());
+        let new = &self.shared.destination.endpoint;
+        let of_new = quiet::writes(new, &Inlets::of([], &new.database, &names)).await.map(|_| Vec::new());
         for (side, look) in [("the source", of_source.await), ("the new cluster", of_new)] {
             match look {
                 Err(Refused(why)) => report.errors.push(format!("cannot see {side}'s writers: {why}")),
                 look => report.errors.extend(look?),
             }
         }
-        let inlets = old.of_each().flat_map(|all| inlets(all, &source.database, &names));
-        let writers = BTreeSet::from_iter(inlets.filter_map(how_to_stop));
-        report.warnings.extend(writers.iter().map(|it| format!("{it}, when you stop the writers")));
         Ok(())
     }
 

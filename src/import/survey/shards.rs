@@ -12,6 +12,7 @@ use crate::import::rules::schema::Schema;
 use crate::import::source::keeper_path;
 use crate::import::table::{ShardCopy, Table};
 use crate::import::{Import, Result};
+use publication_protocol::sql::parse::TableName;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Import<'_> {
@@ -168,9 +169,8 @@ fn is_like(one: Defined<'_>, other: Defined<'_>) -> bool {
 }
 
 /// Gives where a view writes to, and what. Its inner table may have another Keeper path in each shard.
-fn query(view: &Object) -> (Option<String>, Vec<&str>) {
-    let to = view.leads_to().map(|(to, _)| format!("{}.{}", to.database, to.table));
-    (to, split(&view.create_table_query, |word| word == "AS").into_iter().skip(1).collect())
+fn query(view: &Object) -> (Option<TableName>, Vec<&str>) {
+    (view.destination(), split(&view.create_table_query, |word| word == "AS").into_iter().skip(1).collect())
 }
 
 /// Fails if the new table has the rows of several shards together and the source's has not, or the reverse.

@@ -16,6 +16,7 @@ pub const CASES: &[Case] = &[
     case("rollback_after_a_backfill_needs_stale_views", 2, |s| Box::pin(after_a_backfill(s))),
     case("rollback_of_a_rebuild_under_a_rollup", ONE_SERVER, |s| Box::pin(after_a_rebuild(s))),
     case("set_must_cover_the_partitions_of_its_rollup", 2, |s| Box::pin(other_partition(s))),
+    case("lookup_table_of_a_view_needs_no_risk", ONE_SERVER, |s| Box::pin(joined_lookup(s))),
 ];
 
 const SUMS: &str = "SELECT (SELECT sum(amount) FROM {db}.orders), (SELECT sum(total) FROM {db}.daily)";
@@ -124,4 +125,20 @@ async fn other_partition(s: &mut Stage) -> Result<()> {
     let output = run(s.env.control_plane.kubeconfig(), &back, "").await?;
     expect(&text(&output), &output.status.code(), &Some(0))?;
     s.everywhere_gives(SUMS, "4950\t4950").await
+}
+
+// proves: N-10
+async fn joined_lookup(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    orders(s, "orders").await?;
+    orders(s, "clicks").await?;
+    daily(s, "daily").await?;
+    let view = "TO {db}.daily AS SELECT toDate(c.at) AS day, sum(o.amount) AS total \
+        FROM {db}.clicks AS c INNER JOIN {db}.orders AS o ON c.id = o.id GROUP BY day";
+    s.create("MATERIALIZED VIEW", "summing", view).await?;
+    orders(s, "orders__pub_1").await?;
+    fill(s, "orders__pub_1", "2026-01-07", 100).await?;
+    publish(s, &s.publication(100), "Succeeded", "").await?;
+    fill(s, "clicks", "2026-01-07", 1).await?;
+    s.everywhere_gives(SUMS, "495000\t495000").await
 }

@@ -1,9 +1,10 @@
-//! Which table a statement or a forwarding table writes to. No system table has that as a column.
+//! Which table a statement writes to. No system table has that as a column.
 
-use super::{Forwarder, RunningQuery};
+use super::RunningQuery;
 use crate::sql::lexer::lex;
 use crate::sql::parse::{TableName, Token};
-use crate::sql::walk::{name_or_text, split_list, split_parenthesised};
+use crate::sql::table::graph::table_of_call;
+use crate::sql::walk::{name_or_text, split_parenthesised};
 
 /// The tables that a running statement adds rows to, or changes rows of.
 pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
@@ -60,46 +61,6 @@ pub(crate) fn altered(query: &RunningQuery) -> Option<TableName> {
     let tokens = lex(&query.head);
     let rest = after(&tokens, &["TABLE"]).or(strip(&tokens, &["TRUNCATE"]))?;
     table(strip(rest, &["IF", "EXISTS"]).unwrap_or(rest), &query.database)
-}
-
-/// The table that a forwarder passes rows to. An empty database stands for any: it depends on the connection.
-pub(super) fn of_forwarder(forwarder: &Forwarder) -> Option<TableName> {
-    let tokens = lex(&forwarder.clause);
-    let Some(view) = strip(&tokens, &["CREATE", "MATERIALIZED", "VIEW"]) else {
-        return table_of_call(&tokens);
-    };
-    // The view's own database or name may be `to`.
-    table(after(view.get(3..)?, &["TO"])?, &forwarder.name.database)
-}
-
-/// `Buffer(db, t, …)` and `Alias(db, t)`; `Distributed`, `remote` and `cluster` take one argument before those.
-pub(crate) fn table_of_call(tokens: &[Token]) -> Option<TableName> {
-    let [called, Token::Symbol('('), rest @ ..] = tokens else { return None };
-    let arguments = split_list(rest);
-    // A named collection with overrides: `remote(collection, database = 'db', table = 't')`.
-    let keyed = |key: &str| {
-        arguments.iter().find_map(|argument| match argument {
-            [word, Token::Symbol('='), value] if word.is_word(key) => name_or_text(value),
-            _ => None,
-        })
-    };
-    if let Some(table) = keyed("table") {
-        let database = keyed("database").or_else(|| keyed("db")).unwrap_or_default();
-        return Some(TableName { database: database.to_owned(), table: table.to_owned() });
-    }
-    let local = called.is_word("Buffer") || called.is_word("Alias");
-    let (first, others) = arguments.get(usize::from(!local)..)?.split_first()?;
-    let second = others.first().and_then(|argument| name_or_text(argument.first()?));
-    let takes_dotted = second.is_none() || !(local || called.is_word("Distributed"));
-    let (database, table) = match (*first, second) {
-        ([database, Token::Symbol('.'), table], _) => (name_or_text(database)?, name_or_text(table)?),
-        ([Token::Text(both)], _) if takes_dotted && both.contains('.') => both.split_once('.')?,
-        ([database], Some(table)) => (name_or_text(database)?, table),
-        ([table], None) => ("", name_or_text(table)?),
-        // An expression such as currentDatabase().
-        (_, table) => ("", table?),
-    };
-    Some(TableName { database: database.to_owned(), table: table.to_owned() })
 }
 
 fn table(tokens: &[Token], current_database: &str) -> Option<TableName> {

@@ -2,14 +2,14 @@
 
 use super::{ReplicaActivity, RunningQuery, destination};
 use crate::sql::parse::TableName;
+use crate::sql::table::graph::{Graph, may_be, reachable};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One table, and every table whose inserts end up in it.
 #[derive(Debug, Clone)]
 pub(crate) struct Inlets {
     end: TableName,
-    /// Rows inserted into the first table reach the second.
-    routes: BTreeSet<(TableName, TableName)>,
+    pub(crate) graph: Graph,
     tables: BTreeSet<TableName>,
     /// Forwarding tables and views with an unknown destination. Any of them may be a further inlet.
     pub(crate) hidden: BTreeSet<TableName>,
@@ -18,22 +18,18 @@ pub(crate) struct Inlets {
 impl Inlets {
     /// Of all replicas together: a Distributed table on one replica can feed a view that only another replica has.
     pub(crate) fn of<'a>(end: TableName, replicas: impl IntoIterator<Item = &'a ReplicaActivity>) -> Self {
-        let mut routes = BTreeSet::new();
+        let mut graph = Graph::default();
         let mut hidden = BTreeSet::new();
         for its in replicas {
-            routes.extend(its.triggers.iter().cloned());
-            routes.extend(
-                its.forwarders.iter().filter_map(|f| Some((f.name.clone(), destination::of_forwarder(f)?))),
-            );
+            for (source, view) in &its.triggers {
+                graph.add_trigger(source.clone(), view.clone());
+            }
+            for forwarder in &its.forwarders {
+                graph.add_definition(&forwarder.name, &forwarder.clause);
+            }
             hidden.extend(its.hidden.iter().cloned());
         }
-        let (mut tables, mut open) = (BTreeSet::new(), vec![&end]);
-        while let Some(next) = open.pop() {
-            if tables.insert(next.clone()) {
-                open.extend(routes.iter().filter(|(_, to)| may_be(to, next)).map(|(from, _)| from));
-            }
-        }
-        Self { end, routes, tables, hidden }
+        Self { tables: graph.inlets([end.clone()]), end, graph, hidden }
     }
 
     pub(crate) fn tables(&self) -> impl Iterator<Item = &TableName> {
@@ -58,40 +54,18 @@ impl Inlets {
     }
 
     pub(crate) fn views_of(&self, table: &TableName) -> usize {
-        self.routes.iter().filter(|(from, _)| from == table).count()
+        self.graph.routes_from(table).count()
     }
 
     /// The tables that the views of the end write to. A view without TO stands for its own table.
     pub(crate) fn fed_by_end(&self) -> BTreeSet<TableName> {
-        let views = self.routes.iter().filter(|(from, _)| self.is_end(from)).map(|(_, view)| view);
-        views
-            .map(|view| self.routes.iter().find(|(from, _)| from == view).map_or(view, |(_, to)| to).clone())
-            .collect()
+        let views = self.graph.routes_from(&self.end);
+        views.map(|view| self.graph.routes_from(view).next().unwrap_or(view).clone()).collect()
     }
 
     /// The inlets that this one passes its rows to.
     pub(crate) fn after<'a>(&'a self, table: &'a TableName) -> impl Iterator<Item = &'a TableName> {
-        let leaving = self.routes.iter().filter(move |(from, _)| from == table && !self.is_end(table));
-        leaving.filter_map(|(_, to)| self.named(to))
-    }
-
-    /// The tables and views that any table passes its rows to. A destination without a database is looked for in that table's.
-    pub(crate) fn next_after<'a>(&'a self, table: &'a TableName) -> impl Iterator<Item = TableName> + 'a {
-        self.routes.iter().filter(move |(from, _)| from == table).map(|(from, to)| {
-            let database = if to.database.is_empty() { &from.database } else { &to.database };
-            TableName { database: database.clone(), table: to.table.clone() }
-        })
-    }
-
-    /// Any table or view, with all that its rows reach.
-    pub(crate) fn filled_by(&self, start: &TableName) -> BTreeSet<TableName> {
-        let (mut found, mut open) = (BTreeSet::new(), vec![start.clone()]);
-        while let Some(next) = open.pop() {
-            if found.insert(next.clone()) {
-                open.extend(self.next_after(&next));
-            }
-        }
-        found
+        self.graph.routes_from(table).filter(|_| !self.is_end(table)).filter_map(|to| self.named(to))
     }
 
     /// The inlets that rows pass on their way from one of them, up to those that `stop` them.
@@ -100,13 +74,7 @@ impl Inlets {
         start: &'a TableName,
         stops: impl Fn(&TableName) -> bool,
     ) -> BTreeSet<&'a TableName> {
-        let (mut found, mut open) = (BTreeSet::new(), vec![start]);
-        while let Some(next) = open.pop() {
-            if found.insert(next) && !stops(next) {
-                open.extend(self.after(next));
-            }
-        }
-        found
+        reachable([start], |&table| if stops(table) { Vec::new() } else { self.after(table).collect() })
     }
 
     /// The longest way from each inlet to the end.
@@ -122,11 +90,6 @@ impl Inlets {
         }
         all
     }
-}
-
-fn may_be(destination: &TableName, table: &TableName) -> bool {
-    destination.table == table.table
-        && (destination.database.is_empty() || destination.database == table.database)
 }
 
 #[cfg(test)]
@@ -174,7 +137,10 @@ mod tests {
 
     #[test]
     fn a_view_fills_everything_after_it_even_beyond_the_end() {
-        assert_eq!(names(&inlets().filled_by(&table("load"))), ["end", "inner", "load", "sum", "totals"]);
+        assert_eq!(
+            names(&inlets().graph.filled_by(&table("load"))),
+            ["end", "inner", "load", "sum", "totals"]
+        );
     }
 
     #[test]

@@ -12,7 +12,7 @@ mod profile;
 mod under_way;
 mod writers;
 
-pub(crate) use destination::{after_destination, altered, table_of_call};
+pub(crate) use destination::{after_destination, altered};
 pub use facts::{
     ActivityAnswer, BackgroundWrite, Forwarder, QueryProgress, QueuedInsert, ReplicaActivity, RunningQuery,
 };

@@ -17,6 +17,7 @@ use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
 use crate::sql::refreshable::Refreshable;
 use crate::sql::table::class::EngineClass;
+use crate::sql::table::view::source;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RETIRED_INFIX};
@@ -329,7 +330,8 @@ fn of_definition(
     found
 }
 
-/// Why a view that reads the target would no longer agree with it. A refreshable one catches up by itself (N-10).
+/// Why a view that reads the target would no longer agree with it. A refreshable one catches up by itself, and no
+/// change of a table that it only joins has ever run it (N-10).
 fn staleness(
     target: &TableName,
     view: &Usage<'_>,
@@ -337,7 +339,8 @@ fn staleness(
     effects: &Effects,
 ) -> Option<Staleness> {
     let is_fired = view.of.engine.is_materialized_view() && Refreshable::of(&view.of.create_query).is_none();
-    if !is_fired || effects.keeps_the_rows {
+    let only_joins_it = source(&view.of.create_query).is_some_and(|source| source != *target);
+    if !is_fired || only_joins_it || effects.keeps_the_rows {
         return None;
     }
     let replaced = |name: &TableName, partitions| {

@@ -5,6 +5,7 @@ use super::columns::{Column, column};
 use super::merge::Pattern;
 use crate::sql::engine::EngineName;
 use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
+use crate::sql::table::graph::destination;
 use crate::sql::walk::{
     Brackets, depths, name, name_or_text, parenthesised, split_list, split_parenthesised,
 };
@@ -17,8 +18,6 @@ const FORWARDING: &[&str] =
 /// A definition in its parts.
 pub(super) struct Usage<'a> {
     pub(super) of: &'a Definition,
-    /// Up to the column list.
-    head: Vec<Token>,
     /// The columns that it has itself.
     pub(super) declared: Vec<Column>,
     /// A view's query, a table's engine or a dictionary's source. A source is followed by the SQL in its strings.
@@ -30,7 +29,7 @@ impl<'a> Usage<'a> {
     pub(super) fn of(of: &'a Definition) -> Option<Self> {
         let tokens = tokenize(&of.create_query).filter(|tokens| !tokens.is_empty())?;
         let ends_head = |token: &Token| *token == Token::Symbol('(') || token.is_word("AS");
-        let (head, rest) = tokens.split_at(tokens.iter().position(ends_head).unwrap_or(tokens.len()));
+        let rest = &tokens[tokens.iter().position(ends_head).unwrap_or(tokens.len())..];
         let (list, body) = split_parenthesised(rest).unwrap_or((&[], rest));
         let declared = split_list(list).into_iter().filter_map(column).collect();
         let mut body = body.to_vec();
@@ -42,7 +41,7 @@ impl<'a> Usage<'a> {
                 body.extend(inside?);
             }
         }
-        Some(Self { of, head: head.to_vec(), declared, body })
+        Some(Self { of, declared, body })
     }
 
     /// Whether it is a materialized view with this table behind `TO`.
@@ -52,12 +51,7 @@ impl<'a> Usage<'a> {
 
     /// The table behind the `TO` of a materialized view.
     pub(super) fn destination(&self) -> Option<TableName> {
-        self.head.windows(4).find_map(|four| match four {
-            [to, database, Token::Symbol('.'), table] if to.is_word("TO") => {
-                Some(TableName { database: name(database)?.to_owned(), table: name(table)?.to_owned() })
-            }
-            _ => None,
-        })
+        self.of.engine.is_materialized_view().then(|| destination(&self.of.create_query))?
     }
 
     pub(super) fn reads(&self, table: &TableName) -> bool {

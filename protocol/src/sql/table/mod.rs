@@ -1,3 +1,6 @@
 //! What a server's catalog says about a table, a view or a dictionary.
 
 pub mod class;
+pub mod graph;
+pub mod listed;
+pub mod view;

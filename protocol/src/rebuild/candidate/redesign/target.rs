@@ -3,10 +3,13 @@
 use super::on_every_server;
 use crate::observation::rebuild::Table;
 use crate::sql::engine::{Engine, EngineName};
-use crate::sql::lexer::{Token, from_first_bracket, lex, outer_parts};
+use crate::sql::lexer::{from_first_bracket, outer_parts};
 use crate::sql::marks::Mark;
+use crate::sql::parse::TableName;
 use crate::sql::quoting::{identifier, literal};
+use crate::sql::refreshable::Refreshable;
 use crate::sql::shape::Shape;
+use crate::sql::table::graph::destination;
 use crate::types::identity::RETIRED_INFIX;
 
 /// A message includes a table's definition only up to this size, because a longer message would be cut off.
@@ -35,33 +38,21 @@ impl Table {
     /// If this is a materialized view or a Distributed table, tells the author which table to rebuild instead.
     pub fn name_instead(&self, cluster: &str) -> Option<String> {
         let own = &self.name.table;
+        let to = destination(&self.create_query)
+            .map(|TableName { database, table }| format!("{database}.{table}"));
         if self.engine.is_distributed() {
-            let engine = Engine::parse(&self.engine_full);
-            let (database, table) = (engine.text(1)?, engine.text(2)?);
-            return Some(format!(
-                "{own} is a Distributed table; name its local table {database}.{table} instead"
-            ));
+            return Some(format!("{own} is a Distributed table; name its local table {} instead", to?));
         }
         if !self.engine.is_materialized_view() {
             return None;
         }
-        let definition = from_first_bracket(&self.create_query)?;
-        let head = lex(self.create_query.strip_suffix(definition)?);
-        // The first six tokens are `CREATE MATERIALIZED VIEW db.name`.
-        Some(match head.get(6..)? {
-            [first, ..] if first.is_word("REFRESH") => {
-                format!("{own} is a refreshable view; fill it with SYSTEM REFRESH VIEW instead")
-            }
-            [
-                _,
-                Token::Word(database) | Token::Quoted(database),
-                Token::Symbol('.'),
-                Token::Word(table) | Token::Quoted(table),
-            ] => {
-                format!("{own} is a materialized view; name its TO table {database}.{table} instead")
-            }
-            _ => self.steps_to_a_table(definition, cluster)?,
-        })
+        if Refreshable::of(&self.create_query).is_some() {
+            return Some(format!("{own} is a refreshable view; fill it with SYSTEM REFRESH VIEW instead"));
+        }
+        match to {
+            Some(to) => Some(format!("{own} is a materialized view; name its TO table {to} instead")),
+            None => self.steps_to_a_table(from_first_bracket(&self.create_query)?, cluster),
+        }
     }
 
     /// Gives the steps that replace a materialized view without TO by one with its own table. The old view gets every insert until the

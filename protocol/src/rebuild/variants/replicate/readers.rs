@@ -3,7 +3,7 @@
 
 use super::mirror::Mirror;
 use super::shown::{Repeated, Shown};
-use crate::admission::activity::{ActivityAnswer, Inlets, table_of_call};
+use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::admission::preflight::Definition;
 use crate::admission::preflight::aftermath::merges;
 use crate::observation::rebuild::{Server, Table, TableSnapshot};
@@ -13,6 +13,7 @@ use crate::sql::distributed::Distributed;
 use crate::sql::lexer::lex;
 use crate::sql::parse::{TableName, Token};
 use crate::sql::refreshable::Refreshable;
+use crate::sql::table::graph::{may_be, table_of_call};
 use crate::sql::walk::parenthesised;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -72,8 +73,8 @@ pub(crate) fn tables_around(
 ) -> Vec<TableName> {
     let views = activity.replicas.iter().flat_map(|it| &it.forwarders);
     let refreshable = views.filter(|it| Refreshable::of(&it.clause).is_some()).map(|it| &it.name);
-    let mut all = BTreeSet::from_iter(inlets.tables().cloned().chain(inlets.next_after(target)));
-    all.extend(BTreeSet::from_iter(refreshable).into_iter().flat_map(|view| inlets.filled_by(view)));
+    let mut all = BTreeSet::from_iter(inlets.tables().cloned().chain(inlets.graph.next_after(target)));
+    all.extend(BTreeSet::from_iter(refreshable).into_iter().flat_map(|view| inlets.graph.filled_by(view)));
     all.into_iter().collect()
 }
 
@@ -111,7 +112,7 @@ impl Surroundings<'_> {
 
     /// Objects to what brings rows to the target, or gets them from its inserts.
     fn against_inserts(&self, server: &Server) -> Option<Finding> {
-        let views = BTreeSet::from_iter(self.inlets.next_after(self.target));
+        let views = BTreeSet::from_iter(self.inlets.graph.next_after(self.target));
         server.tables.iter().find_map(|table| {
             let is_inlet = self.inlets.has(&table.name);
             let why = match (table.engine.as_str(), Refreshable::of(&table.create_query)) {
@@ -263,10 +264,10 @@ impl Surroundings<'_> {
 }
 
 /// Whether the arguments of this call name the table, also inside of `view(…)`.
-fn is_named(TableName { database, table }: &TableName, call: &[Token], arguments: &[Token]) -> bool {
+fn is_named(wanted @ TableName { table, .. }: &TableName, call: &[Token], arguments: &[Token]) -> bool {
     let has_view = arguments.iter().any(|it| it.is_word("view"));
     match table_of_call(call).filter(|_| !has_view) {
-        Some(it) => it.table == *table && ["", database].contains(&it.database.as_str()),
+        Some(named) => may_be(&named, wanted),
         None => {
             arguments.iter().any(|it| matches!(it, Token::Word(name) | Token::Quoted(name) if name == table))
         }

@@ -4,6 +4,7 @@ use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::sql::refreshable::Refreshable;
 use crate::sql::table::class::EngineClass;
+use crate::sql::table::view::inner_names;
 use crate::types::identity::is_beside_target;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -98,7 +99,7 @@ fn is_plain(engine: &str) -> bool {
 pub fn among(listed: &[Listed]) -> Vec<Separate> {
     let (mut views_of_inner, mut refreshed) = (BTreeMap::new(), BTreeSet::new());
     for view in listed.iter().filter(|it| it.engine.is_materialized_view()) {
-        for table in [format!(".inner_id.{}", view.uuid), format!(".inner.{}", view.name)] {
+        for table in inner_names(&view.name, &view.uuid) {
             views_of_inner.insert(TableName { database: view.database.clone(), table }, view.table_name());
         }
         let replacing = Refreshable::of(&view.create_view).filter(|it| !it.appends);

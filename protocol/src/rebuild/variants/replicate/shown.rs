@@ -2,7 +2,7 @@
 
 use super::mirror::Mirror;
 use super::separate::is_local;
-use crate::admission::activity::{Inlets, table_of_call};
+use crate::admission::activity::Inlets;
 use crate::admission::preflight::Definition;
 use crate::admission::preflight::aftermath::{readers_of, reads};
 use crate::observation::rebuild::{Server, Table};
@@ -11,6 +11,7 @@ use crate::sql::lexer::{Token, lex};
 use crate::sql::parse::TableName;
 use crate::sql::refreshable::Refreshable;
 use crate::sql::table::class::EngineClass;
+use crate::sql::table::graph::destination;
 use std::collections::BTreeSet;
 
 /// The names under which one server shows the target's rows, or what several replicas compute from them.
@@ -61,7 +62,7 @@ impl Shown {
                     open.extend([own.view.clone(), own.into]);
                     continue;
                 }
-                let filled = inlets.filled_by(own.view);
+                let filled = inlets.graph.filled_by(own.view);
                 if let Some(into) = filled.iter().find(|it| server.named(it).is_some_and(is_shared)) {
                     shown.repeated = Some(Repeated { view: own.view.clone(), into: into.clone() });
                 }
@@ -113,13 +114,9 @@ fn is_shared(table: &Table) -> bool {
 
 /// An Alias table that names no database means its own.
 fn is_alias_of(alias: &Definition, table: &TableName) -> bool {
-    if alias.engine != "Alias" {
-        return false;
-    }
-    let tokens = lex(&alias.create_query);
-    let call = tokens.windows(2).position(|two| two[0].is_word("Alias") && two[1] == Token::Symbol('('));
-    call.and_then(|at| table_of_call(&tokens[at..])).is_some_and(|named| {
-        let database = if named.database.is_empty() { &alias.name.database } else { &named.database };
-        named.table == table.table && *database == table.database
-    })
+    alias.engine.class() == EngineClass::Alias
+        && destination(&alias.create_query).is_some_and(|named| {
+            let database = if named.database.is_empty() { &alias.name.database } else { &named.database };
+            named.table == table.table && *database == table.database
+        })
 }

@@ -61,7 +61,7 @@ pub(super) async fn extend(
 
 /// A server that gets rows of the target must run all its views, and theirs. Otherwise their tables miss its inserts (Y-14).
 fn check_views<P>(scene: &Scene<'_, P>) -> Result<(), Finding> {
-    let filled = scene.inlets.filled_by(&SnapshotRequest::of(&scene.request.names).target);
+    let filled = scene.inlets.graph.filled_by(&SnapshotRequest::of(&scene.request.names).target);
     let Some((server, view)) = server_without_a_view(&scene.activity.replicas, &filled) else {
         return Ok(());
     };
