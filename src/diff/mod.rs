@@ -23,8 +23,6 @@ pub(crate) use report::{Report, RowReport, SideReport, TableReport, Verdict};
 pub(crate) use rules::filter::Filter;
 pub(crate) use rules::pair::Pair;
 pub(crate) use rules::plan::Options;
-pub(crate) use rules::table::{Expiry, deleting};
-pub(crate) use rules::text::{elements, has_outer, split};
 
 use crate::author::Error::{self, Refused};
 use database::Contents;

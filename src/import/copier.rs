@@ -7,15 +7,17 @@ use super::rules::marks::{Blocks, Change, Mark, Marks};
 use super::rules::names;
 use super::rules::object::Object;
 use super::rules::slices::{Partition, Proof, Rules, Unit};
-use super::rules::ttl::Ttl;
+use super::rules::ttl;
 use super::shards::{READS_AT_ONCE, Shard};
 use super::table::{Listing, ShardCopy, Shared, Table};
 use crate::author::Error::{Refused, Unavailable};
-use crate::diff::{self, Comparison, Pair, Partitions, Selection, elements};
+use crate::diff::{self, Comparison, Pair, Partitions, Selection};
 use crate::loader::{Candidate, Route};
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt};
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::table::key::elements;
+use publication_protocol::sql::table::ttl::Ttl;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -321,8 +323,8 @@ impl<'a> Copier<'a> {
             #[serde(rename = "__our_seconds")]
             seconds: i64,
         }
-        let ttls = Ttl::all(self.source).into_iter().filter(|it| it.column.is_none());
-        let deadlines = Vec::from_iter(ttls.map(|it| it.first_deadline())).join(", ");
+        let ttls = Ttl::all_in(&self.source.create_table_query).into_iter().filter(|it| it.column.is_none());
+        let deadlines = Vec::from_iter(ttls.map(|it| ttl::first_deadline(&it))).join(", ");
         if unit.index == 0 || self.rules.keeps_rows || deadlines.is_empty() {
             return Ok(None);
         }

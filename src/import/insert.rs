@@ -6,9 +6,9 @@ use super::rules::marks::Blocks;
 use super::shards::Shard;
 use super::table::{Shared, Table};
 use crate::author::Error::Unavailable;
-use crate::diff::elements;
 use crate::loader::{insert_settings, spilling_settings};
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::table::key::elements;
 
 const DROPPING: &[(&str, &str)] = &[("alter_sync", "2"), ("max_partition_size_to_drop", "0")];
 

@@ -4,7 +4,7 @@ use super::definition::Definition;
 use crate::author::{Error, Result, Session, on_each_replica};
 use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::quoting::{identifier, literal};
-use publication_protocol::sql::ttl::Ttl;
+use publication_protocol::sql::table::ttl::Ttl;
 use publication_protocol::types::identity::CANDIDATE_INFIX;
 use serde::Deserialize;
 use std::collections::BTreeSet;

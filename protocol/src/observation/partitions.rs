@@ -7,7 +7,7 @@ use crate::sql::elements::Element;
 use crate::sql::engine::EngineName;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{fingerprint, table_elements, tokenize};
-use crate::sql::ttl::Ttl;
+use crate::sql::table::ttl::Ttl;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

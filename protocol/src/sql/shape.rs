@@ -1,8 +1,9 @@
 //! A MergeTree table's definition in parts, each as the server prints it.
 
 use super::engine::{Engine, EngineName};
-use super::lexer::{Token, from_first_bracket, inside, outer_parts, tokenize};
+use super::lexer::{Token, from_first_bracket, outer_parts, tokenize};
 use super::marks::{Mark, settings};
+use super::table::{key, ttl};
 use std::collections::BTreeMap;
 
 pub(crate) const CLAUSES: [&str; 9] = [
@@ -68,10 +69,7 @@ impl Shape {
 
     /// The TTL of the table, and those of its columns.
     pub fn ttls(&self) -> impl Iterator<Item = &str> {
-        let of_columns = self.elements.iter().filter_map(|element| {
-            let word = outer_parts(element).into_iter().find(|part| &element[part.clone()] == "TTL")?;
-            Some(element[word.end..].trim())
-        });
+        let of_columns = self.elements.iter().filter_map(|element| ttl::clause(element));
         of_columns.chain([self.get("TTL")]).filter(|ttl| !ttl.is_empty())
     }
 
@@ -102,11 +100,7 @@ impl Shape {
 
     /// The expressions of a key.
     pub(crate) fn key(&self, clause: &str) -> Vec<String> {
-        let mut list = self.get(clause);
-        while let Some(inner) = inside(list.strip_prefix("tuple").unwrap_or(list)) {
-            list = inner;
-        }
-        Engine::parse(&format!("({list})")).arguments
+        key::elements(self.get(clause))
     }
 
     /// Each value is SQL.

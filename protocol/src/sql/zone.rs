@@ -3,6 +3,7 @@
 use super::data_type::{Kind, Type};
 use super::lexer::Token;
 use super::parse::tokenize;
+use super::table::ttl::Ttl;
 use super::walk::{split_list, split_parenthesised};
 use std::collections::BTreeMap;
 
@@ -70,14 +71,10 @@ impl Zones {
 
     /// The same for the rules of a TTL. A date expires at the server's midnight. Where and how a row is stored does not count.
     pub(crate) fn decide_ttl(&self, rules: &str) -> bool {
-        let Some(tokens) = tokenize(rules) else { return true };
-        let is_one_of =
-            |token: &Token, words: &[&str]| matches!(token, Token::Word(it) if words.contains(&it.as_str()));
-        let mut rules = split_list(&tokens);
-        rules.retain(|rule| !rule.iter().any(|it| is_one_of(it, &["TO", "RECOMPRESS"])));
-        rules.into_iter().any(|rule| {
-            let mut clauses =
-                rule.split(|it| is_one_of(it, &["WHERE", "GROUP", "SET"])).map(|it| self.list(it));
+        let ends_expression = |token: &Token| matches!(token, Token::Word(word) if ["WHERE", "GROUP", "SET"].contains(&word.as_str()));
+        Ttl::rules(rules).iter().filter(|rule| rule.changes_rows()).any(|rule| {
+            let Some(tokens) = tokenize(&rule.sql) else { return true };
+            let mut clauses = tokens.split(ends_expression).map(|it| self.list(it));
             matches!(clauses.next(), Some(None | Some(Value::Local | Value::Unknown)))
                 || clauses.any(|it| it.is_none())
         })
@@ -245,6 +242,7 @@ mod tests {
             ("utc + toIntervalDay(1) WHERE toHour(at) = 1", true),
             ("at + toIntervalHour(24) WHERE text = 'a', day TO VOLUME 'cold'", false),
             ("toDateTime(day, 'UTC') + toIntervalDay(1)", false),
+            ("utc + toIntervalDay(1) GROUP BY n, text", false),
         ] {
             assert_eq!(zones().decide_ttl(ttl), is_decided, "{ttl}");
         }

@@ -8,7 +8,7 @@ use crate::clickhouse::transport::long::QueryLimits;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::partitions::{Expiry, PartDeadline};
 use publication_protocol::sql::parse::TableName;
-use publication_protocol::sql::ttl::Ttl;
+use publication_protocol::sql::table::ttl::Ttl;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -5,7 +5,7 @@ use publication_protocol::admission::partitions::PARTITIONS_MAX;
 use publication_protocol::observation::partitions::PartitionAsk;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
-use publication_protocol::sql::ttl::Ttl;
+use publication_protocol::sql::table::ttl::Ttl;
 use publication_protocol::types::server_error::TOO_MANY_PARTS;
 
 /// Of `system.columns`: the column can be read, and its type names no time zone.

@@ -2,9 +2,10 @@
 
 use super::pair::Pair;
 use super::table::{Column, Table};
-use super::text::{has_outer, rewritten, split};
+use super::text::rewritten;
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::lexer::{Token, bracketed, outer_parts, spanned, unquoted};
+use publication_protocol::sql::outer::{has_outer, split};
 use publication_protocol::sql::quoting::literal;
 
 /// Each level of brackets is read once more, and the server's own parser stops at about 300.

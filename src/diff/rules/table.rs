@@ -1,14 +1,16 @@
 //! What a comparison needs to know of one table: how its engine merges rows, its keys, its columns and its TTLs.
 
 use super::states::State;
-use super::text::{elements, has_outer, is_nondeterministic, reads, rewritten, split};
+use super::text::{is_nondeterministic, reads, rewritten};
 use publication_protocol::sql::aliases;
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{from_first_bracket, outer_parts, split_arguments, unquoted};
+use publication_protocol::sql::outer::{has_outer, split};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::key::elements;
 use publication_protocol::sql::table::listed::ListedTable;
 use serde::Deserialize;
 
@@ -68,7 +70,7 @@ impl Column {
 
 /// A TTL that deletes rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Expiry {
+pub(super) struct Expiry {
     pub at: String,
     pub condition: Option<String>,
 }
@@ -212,8 +214,8 @@ impl Table {
     }
 }
 
-/// Gives the rules of a TTL that delete.
-pub(crate) fn deleting(ttl: &str) -> Vec<Expiry> {
+/// Gives the rules of a TTL that delete. `diff` is the second opinion on a rebuild and an import, so it does not use their parser.
+fn deleting(ttl: &str) -> Vec<Expiry> {
     let rules = split(ttl, |word| word == ",").into_iter();
     let rules = rules.filter(|rule| !rule.is_empty() && !has_outer(rule, &["TO", "RECOMPRESS"]));
     let parsed = rules.map(|rule| {

@@ -1,37 +1,11 @@
 //! Reads and rewrites the text of an SQL expression, with the lexer's help.
 
-use publication_protocol::sql::lexer::{has_name, outer_parts, split_arguments, unquoted};
+use publication_protocol::sql::lexer::{has_name, outer_parts, unquoted};
 use publication_protocol::sql::varying::Varying;
 
 /// Whether the expression may read this column. The name of a nested column need not be quoted.
 pub(super) fn reads(expression: &str, column: &str) -> bool {
     has_name(expression, column) || column.split('.').all(|part| has_name(expression, part))
-}
-
-/// Gives the elements of a key as `system.tables` prints it.
-pub(crate) fn elements(key: &str) -> Vec<String> {
-    let list = split_arguments(&format!("({key})")).map(|(items, _)| items).unwrap_or_default();
-    let [only] = list.as_slice() else { return list };
-    match split_arguments(only.strip_prefix("tuple").unwrap_or(only)) {
-        Some((inner, "")) => elements(&inner.join(", ")),
-        _ => list,
-    }
-}
-
-/// Splits the text at each of its outer words or symbols for which `ends` holds.
-pub(crate) fn split(text: &str, mut ends: impl FnMut(&str) -> bool) -> Vec<&str> {
-    let (mut pieces, mut start) = (Vec::new(), 0);
-    for part in outer_parts(text).into_iter().filter(|part| ends(&text[part.clone()])) {
-        pieces.push(text[start..part.start].trim_start());
-        start = part.end;
-    }
-    pieces.push(text[start..].trim_start());
-    pieces
-}
-
-/// Whether one of these words or symbols stands outside of all brackets and quotes.
-pub(crate) fn has_outer(text: &str, words: &[&str]) -> bool {
-    split(text, |part| words.iter().any(|word| word.eq_ignore_ascii_case(part))).len() > 1
 }
 
 /// Offers each name to `replace`, with its bracket if it is a call, and puts what that returns in its place.
@@ -72,15 +46,6 @@ pub(super) fn is_nondeterministic(expression: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_key_has_the_same_elements_however_it_is_printed() {
-        for key in ["a, f(b, 1)", "(a, f(b, 1))", "tuple(a, f(b, 1))", "((a, f(b, 1)))"] {
-            assert_eq!(elements(key), ["a", "f(b, 1)"], "{key}");
-        }
-        assert_eq!(elements("(a + 1) * 2"), ["(a + 1) * 2"]);
-        assert!(elements("").is_empty() && elements("tuple()").is_empty());
-    }
 
     #[test]
     fn names_are_replaced_at_any_depth_but_not_in_texts() {

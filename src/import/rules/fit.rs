@@ -1,12 +1,13 @@
 //! Decides whether a table of the new cluster can take the rows of a source table as they are.
 
 use super::object::Object;
-use super::ttl::Ttl;
-use crate::diff::elements;
+use super::ttl;
 use publication_protocol::sql::data_type::Type;
 use publication_protocol::sql::lexer::{from_first_bracket, split_arguments};
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::sql::shape::Shape;
+use publication_protocol::sql::table::key::elements;
+use publication_protocol::sql::table::ttl::Ttl;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -119,7 +120,7 @@ fn lines(table: &Object, columns: &[&Column]) -> Vec<String> {
         // An unknown clause may decide it too.
         lines.push(table.create_table_query.clone());
     }
-    lines.extend(Ttl::all(table).iter().map(Ttl::to_string));
+    lines.extend(Ttl::all_in(&table.create_table_query).iter().map(ttl::shown));
     lines
 }
 

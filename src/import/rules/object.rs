@@ -1,12 +1,13 @@
 //! A table, view or dictionary of a database: what an import does with it, and which others it needs.
 
 use super::mention::{CLUSTER_FUNCTIONS, clusters, mentions};
-use crate::diff::{has_outer, split};
 use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{Token, outer_parts, spanned};
+use publication_protocol::sql::outer::{has_outer, split};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::table::class::EngineClass;
 use publication_protocol::sql::table::listed::ListedTable;
+use publication_protocol::sql::table::ttl::Ttl;
 use publication_protocol::sql::table::view::{inner_names, tables_read};
 use publication_protocol::sql::walk::parenthesised;
 use serde::Deserialize;
@@ -249,7 +250,7 @@ impl Object {
 
     /// Whether its TTL aggregates rows, so that two copies differ until both have merged.
     pub(in crate::import) fn has_grouping_ttl(&self) -> bool {
-        has_outer(&self.engine_full, &["GROUP"])
+        Ttl::all_in(&self.create_table_query).iter().any(Ttl::groups)
     }
 
     /// Whether it has its keys as arguments of the engine, as in `MergeTree(day, id, 8192)`.

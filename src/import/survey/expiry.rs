@@ -7,9 +7,10 @@ use crate::import::Result;
 use crate::import::endpoint::Endpoint;
 use crate::import::rules::fit::Column;
 use crate::import::rules::object::Object;
-use crate::import::rules::ttl::Ttl;
+use crate::import::rules::ttl::{deadline, is_due, shown, stored_deadlines};
 use futures::future::join_all;
 use publication_protocol::sql::quoting::identifier;
+use publication_protocol::sql::table::ttl::Ttl;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -37,7 +38,7 @@ struct StoredDeadline {
 }
 
 pub(super) async fn expired(source: &Endpoint, table: &Object, columns: &[Column]) -> Result<Expired> {
-    let ttls = Ttl::all(table);
+    let ttls = Ttl::all_in(&table.create_table_query);
     if ttls.is_empty() {
         return Ok(Expired::default());
     }
@@ -68,21 +69,21 @@ pub(super) async fn expired(source: &Endpoint, table: &Object, columns: &[Column
 }
 
 async fn stored(source: &Endpoint, table: &Object, ttl: &Ttl) -> Result<Vec<StoredDeadline>> {
-    source.ask(&ttl.stored_deadlines(&source.among([&table.name]))).await
+    source.ask(&stored_deadlines(ttl, &source.among([&table.name]))).await
 }
 
 fn scan(source: &Endpoint, table: &Object, ttls: &[Ttl], columns: &[Column]) -> String {
     let each = |item: &dyn Fn(&Ttl) -> String| Vec::from_iter(ttls.iter().map(item)).join(", ");
     let deletes_row = String::from_iter(
-        ttls.iter().filter(|it| it.column.is_none()).map(|it| format!(" OR {}", it.is_due(columns))),
+        ttls.iter().filter(|it| it.column.is_none()).map(|it| format!(" OR {}", is_due(it, columns))),
     );
     // The aliases stand outside, where no column can have their names.
     format!(
         "SELECT __our_part AS part, __our_rows AS rows, __our_due AS due_rows, __our_first AS first_seconds \
          FROM (SELECT _part AS __our_part, countIf(0{deletes_row}) AS __our_rows, [{}] AS __our_due, [{}] AS __our_first \
          FROM {}.{} GROUP BY __our_part) WHERE arraySum(__our_due) > 0",
-        each(&|ttl| format!("countIf({})", ttl.is_due(columns))),
-        each(&|ttl| format!("minIf({}, {})", ttl.deadline(), ttl.is_due(columns))),
+        each(&|ttl| format!("countIf({})", is_due(ttl, columns))),
+        each(&|ttl| format!("minIf({}, {})", deadline(ttl), is_due(ttl, columns))),
         identifier(&source.database),
         identifier(&table.name)
     )
@@ -96,8 +97,9 @@ fn refusal(table: &str, ttl: &Ttl, rows: u64) -> String {
         None => ("rows".to_owned(), "REMOVE TTL".to_owned()),
     };
     format!(
-        "{table} has {rows} {what} that are past their TTL. The source keeps them, because {ttl} was never materialized, but the new table \
+        "{table} has {rows} {what} that are past their TTL. The source keeps them, because {} was never materialized, but the new table \
          would delete them. To keep them, run ALTER TABLE {} {removal} on the source. To lose them, pass --accept LostHistory",
+        shown(ttl),
         identifier(table)
     )
 }

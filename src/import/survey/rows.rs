@@ -1,7 +1,6 @@
 //! Finds the tables whose rows the new server would refuse, or would put into other partitions.
 
 use crate::author::Error::Refused;
-use crate::diff::{elements, split};
 use crate::import::endpoint::{Endpoint, Named};
 use crate::import::rules::fit::{Column, further_elements};
 use crate::import::rules::object::Object;
@@ -10,7 +9,9 @@ use crate::import::rules::schema::Schema;
 use crate::import::table::{Shared, Table};
 use crate::import::{Result, each};
 use publication_protocol::sql::lexer::{has_name, outer_parts, unquoted};
+use publication_protocol::sql::outer::split;
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::table::key::elements;
 use std::collections::BTreeSet;
 
 pub(super) async fn refusals(

@@ -3,7 +3,6 @@
 use super::Found;
 use crate::author::Error::Refused;
 use crate::author::Server;
-use crate::diff::split;
 use crate::import::endpoint::Objects;
 use crate::import::rules::fit::{Column, differences};
 use crate::import::rules::object::Object;
@@ -12,6 +11,7 @@ use crate::import::rules::schema::Schema;
 use crate::import::source::keeper_path;
 use crate::import::table::{ShardCopy, Table};
 use crate::import::{Import, Result};
+use publication_protocol::sql::outer::split;
 use publication_protocol::sql::parse::TableName;
 use std::collections::{BTreeMap, BTreeSet};
 

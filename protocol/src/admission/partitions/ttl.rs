@@ -4,7 +4,7 @@
 //! part or clears the column without reading a row, whatever the TTL of its table says.
 
 use crate::observation::partitions::{PartDeadline, ReplicaPartitions};
-use crate::sql::ttl::Ttl;
+use crate::sql::table::ttl::Ttl;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;

@@ -11,7 +11,9 @@ use crate::sql::marks::settings;
 use crate::sql::parse::{TableName, Token, render, table_elements, tokenize};
 use crate::sql::quoting::identifier;
 use crate::sql::shape::Shape;
-use crate::sql::walk::{inside, parenthesised, split_list};
+use crate::sql::table::key;
+use crate::sql::table::ttl::{self, Ttl};
+use crate::sql::walk::{parenthesised, split_list};
 use crate::sql::zone::Zones;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -110,10 +112,9 @@ impl Side {
             return Err(refused(&why));
         }
         let changes = "changes values over time, so no two tables can be compared; remove that TTL with ALTER TABLE until the rebuild has ended";
-        let has = |tokens: &[Token], word: &str| tokens.contains(&Token::Word(word.into()));
         let (elements, settings) =
             (table_elements(&table.create_query).unwrap_or_default(), settings(&table.engine_full));
-        if has(&elements, "TTL") {
+        if Ttl::all_in(&table.create_query).iter().any(|ttl| ttl.column.is_some()) {
             return Err(refused(&format!("a column's TTL {changes}")));
         }
         let engine = tokenize(&table.engine_full).unwrap_or_default();
@@ -122,18 +123,13 @@ impl Side {
                 "it has a UNIQUE KEY, with which the copy can neither follow nor delete rows; stop the writers and use publish",
             ));
         }
-        let rules = engine.iter().position(|it| *it == Token::Word("TTL".into())).map(|at| &engine[at + 1..]);
-        let rules = rules.and_then(|rest| rest.split(|it| it.is_word("SETTINGS")).next()).unwrap_or_default();
-        if has(rules, "GROUP") {
+        let rules = Ttl::rules(ttl::clause(&table.engine_full).unwrap_or_default());
+        if rules.iter().any(Ttl::groups) {
             return Err(refused(&format!("TTL … GROUP BY {changes}")));
         }
-        let deletes = |rule: &&[Token]| !rule.is_empty() && !has(rule, "TO") && !has(rule, "RECOMPRESS");
-        let expiry = split_list(rules).into_iter().filter(deletes).map(|rule| {
-            let mut both = rule.splitn(2, |it| it.is_word("WHERE")).map(render);
-            Expiry {
-                at: both.next().unwrap_or_default(),
-                condition: both.next().unwrap_or_else(|| "1".to_owned()),
-            }
+        let expiry = rules.iter().filter(|rule| rule.changes_rows()).map(|rule| Expiry {
+            at: rendered(rule.at()),
+            condition: rendered(rule.condition().unwrap_or("1")),
         });
         let arguments = list(engine.get(1..).and_then(parenthesised).unwrap_or_default());
         let order = Shape::parse(&table.create_query).map(|it| it.key("ORDER BY")).unwrap_or_default();
@@ -147,9 +143,9 @@ impl Side {
             descending: (0..order.len()).filter(|at| order[*at].ends_with(" DESC")).collect(),
             partition_key: key_elements(&structure.partition_key),
             expiry: expiry.collect(),
-            moves: split_list(rules).into_iter().filter(|rule| has(rule, "TO")).map(render).collect(),
+            moves: rules.iter().filter(|rule| rule.moves()).map(|rule| rendered(&rule.sql)).collect(),
             cleans_up: settings.keys().any(|name| name.contains("merge_with_cleanup")),
-            forbids_masks: has(&elements, "PROJECTION"),
+            forbids_masks: elements.contains(&Token::Word("PROJECTION".into())),
             may_keep_bools: structure.may_keep_bools,
         })
     }
@@ -288,15 +284,13 @@ fn is_coarser_period(coarse: &str, fine: &str) -> bool {
     period(coarse).zip(period(fine)).is_some_and(|(coarse, fine)| coarse.0 >= fine.0 && coarse.1 == fine.1)
 }
 
-/// Splits a key into its elements, after removing any outer brackets and `tuple(…)`. From 26.x, the server keeps brackets that the
-/// author has written around `tuple()`.
 fn key_elements(key: &str) -> Vec<String> {
-    let tokens = tokenize(key).unwrap_or_default();
-    let mut key = tokens.as_slice();
-    while let Some(inner) = inside(key.strip_prefix(&[Token::Word("tuple".into())]).unwrap_or(key)) {
-        key = inner;
-    }
-    list(key)
+    key::elements(key).iter().map(|element| rendered(element)).collect()
+}
+
+/// Spaces the tokens evenly, so that equal expressions have equal texts. [`is_coarser_period`] relies on that spacing.
+fn rendered(expression: &str) -> String {
+    render(&tokenize(expression).unwrap_or_default())
 }
 
 fn list(tokens: &[Token]) -> Vec<String> {

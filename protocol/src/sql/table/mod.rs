@@ -2,5 +2,7 @@
 
 pub mod class;
 pub mod graph;
+pub mod key;
 pub mod listed;
+pub mod ttl;
 pub mod view;
