@@ -138,7 +138,7 @@ fn decisions_of_the_rebuild_import_only_earlier_ones() {
     let order = "risk table candidate writers chunks comparison method changes space variants";
     assert_order("protocol/src/rebuild", "crate::rebuild::", &Vec::from_iter(order.split(' ')));
     for (folder, order) in [
-        ("table", "block_numbers column query expression aggregates side narrow_sum"),
+        ("table", "block_numbers query expression aggregates side narrow_sum"),
         ("candidate", "mapping filter dictionaries redesign"),
         ("chunks", "threads unit chunk memory tails sources"),
         ("space", "storage crowding"),

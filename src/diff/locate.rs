@@ -12,6 +12,7 @@ use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::column;
 use publication_protocol::sql::table::listed::ListedTable;
 use publication_protocol::sql::table::view::inner_names;
 use std::collections::{BTreeMap, BTreeSet};
@@ -275,9 +276,11 @@ async fn held(
             "your login may not see the inner table of {shown}. Grant SELECT on the whole database"
         )));
     }
-    let fields = "name, type AS data_type, position, default_kind, default_expression";
-    let select =
-        format!("SELECT {fields} FROM system.columns WHERE {}", among(&name.database, "table", &stored_as));
+    let fields = column::Column::FIELDS;
+    let select = format!(
+        "SELECT {fields}, position FROM system.columns WHERE {}",
+        among(&name.database, "table", &stored_as)
+    );
     let mut columns = cluster.ask::<Column>(&select).await?;
     let mut held = Vec::new();
     for server in &cluster.servers {

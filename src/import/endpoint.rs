@@ -1,7 +1,7 @@
 //! One end of an import: a database, the one server that a URL leads to, and that server's cluster.
 
 use super::Result;
-use super::rules::fit::{Column, Columns};
+use super::rules::fit::Columns;
 use super::rules::marks::{Marks, Part};
 use super::rules::object::Object;
 use crate::author::Error::{Refused, Unavailable};
@@ -11,6 +11,7 @@ use publication_protocol::rebuild::candidate::redesign::deduplication::{ServerWi
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::column::Column;
 use publication_protocol::sql::table::listed::ListedTable;
 use publication_protocol::types::identity::is_beside_target;
 use serde::Deserialize;
@@ -203,13 +204,19 @@ impl Endpoint {
     }
 
     pub(super) async fn columns(&self) -> Result<Columns> {
-        let (select, database) = (Column::SELECT, literal(&self.database));
+        #[derive(Deserialize)]
+        struct Row {
+            table: String,
+            #[serde(flatten)]
+            column: Column,
+        }
+        let (fields, database) = (Column::FIELDS, literal(&self.database));
+        let select = format!(
+            "SELECT table, {fields} FROM system.columns WHERE database = {database} ORDER BY table, position"
+        );
         let mut columns = Columns::default();
-        for column in self
-            .ask::<Column>(&format!("{select} WHERE database = {database} ORDER BY table, position"))
-            .await?
-        {
-            columns.0.entry(column.table.clone()).or_default().push(column);
+        for Row { table, column } in self.ask(&select).await? {
+            columns.0.entry(table).or_default().push(column);
         }
         Ok(columns)
     }

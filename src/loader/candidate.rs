@@ -125,7 +125,7 @@ impl<'a> Candidate<'a> {
         }
         let copied = columns(self.session, &self.target.database, self.name).await?;
         if let Some((column, _)) =
-            self.target.columns.iter().zip(&copied).find(|(old, new)| !old.is_like(new))
+            self.target.columns.iter().zip(&copied).find(|(old, new)| old.listed != new.listed)
         {
             return Err(Error::Refused(format!(
                 "ClickHouse did not copy the column {} of {} as it is. Check your profile, or build the candidate yourself and pass --candidate",

@@ -123,7 +123,7 @@ pub(super) async fn settings_of_a_copy(session: &Session, target: &Target) -> Re
     let stored = target
         .columns
         .iter()
-        .filter(|it| it.is_stored() && !it.is_new && has_no_zone(Type::parse(&it.r#type)));
+        .filter(|it| it.is_stored() && !it.is_new && has_no_zone(Type::parse(&it.data_type)));
     let zone = match stored.min_by_key(|column| column.is_in_partition_key == 0) {
         None => None,
         Some(column) => {

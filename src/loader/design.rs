@@ -154,8 +154,12 @@ pub(super) fn expression(option: &str, text: &str) -> Result<String> {
 
 /// Evaluates an expression over the target's columns, without the table.
 fn select(target: &Target, option: &str, text: &str) -> Result<String> {
-    let value = |Column { name, r#type, .. }: &Column| {
-        format!("materialize(defaultValueOfTypeName({})) AS {}", literal(r#type), identifier(name))
+    let value = |column: &Column| {
+        format!(
+            "materialize(defaultValueOfTypeName({})) AS {}",
+            literal(&column.data_type),
+            identifier(&column.name)
+        )
     };
     let row: Vec<String> = target.columns.iter().map(value).collect();
     Ok(format!("SELECT {} AS __publication_key FROM (SELECT {})", expression(option, text)?, row.join(", ")))

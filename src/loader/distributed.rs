@@ -51,14 +51,14 @@ impl Reversal {
         for Distributed { name, .. } in over(session, live).await? {
             let (mut before, mut if_restored, mut if_refused) = (Vec::new(), Vec::new(), Vec::new());
             let shown = columns(session, &live.database, &name).await?;
-            for own in shown.iter().filter(|own| own.default_kind.is_empty()) {
+            for own in shown.iter().filter(|own| !own.has_default()) {
                 match (find(&live.columns, own), find(&kept, own)) {
                     (Some(_), None) => {
                         before.push(format!("DROP COLUMN IF EXISTS {}", identifier(&own.name)));
                         if_refused.push(add(own));
                     }
-                    (Some(now), Some(then)) if now.r#type != then.r#type => {
-                        if wider(&own.r#type, &then.r#type, true).as_ref() == Some(&then.r#type) {
+                    (Some(now), Some(then)) if now.data_type != then.data_type => {
+                        if wider(&own.data_type, &then.data_type, true).as_ref() == Some(&then.data_type) {
                             before.push(modify(then));
                             if_refused.push(modify(own));
                         } else {
@@ -68,7 +68,7 @@ impl Reversal {
                     _ => {}
                 }
             }
-            let returning = kept.iter().filter(|it| it.default_kind.is_empty() && !live.has_column(&it.name));
+            let returning = kept.iter().filter(|it| !it.has_default() && !live.has_column(&it.name));
             if_restored.extend(returning.map(add));
             all.before.extend(Adjustment::alter(live, name.clone(), &before));
             all.if_restored.extend(Adjustment::alter(live, name.clone(), &if_restored));
@@ -143,7 +143,7 @@ impl Adjustment {
                 Some(format!(
                     "MODIFY COLUMN {} {}",
                     identifier(&old.name),
-                    wider(&old.r#type, &new.r#type, true)?
+                    wider(&old.data_type, &new.data_type, true)?
                 ))
             });
             all.extend(Self::alter(target, name, &commands.collect::<Vec<_>>()));
@@ -158,11 +158,7 @@ impl Adjustment {
             let own = columns(session, &target.database, &name).await?;
             // `--evolve` adds plain columns at the end. Any other that the table lacks was left out on purpose.
             let last = target.columns.iter().rposition(|it| own.iter().any(|own| own.name == it.name));
-            let new = target
-                .columns
-                .iter()
-                .skip(last.map_or(0, |at| at + 1))
-                .filter(|it| it.default_kind.is_empty());
+            let new = target.columns.iter().skip(last.map_or(0, |at| at + 1)).filter(|it| !it.has_default());
             let commands = new.map(|column| format!("ADD COLUMN IF NOT EXISTS {}", column.declaration()));
             all.extend(Self::alter(target, name, &commands.collect::<Vec<_>>()));
         }

@@ -27,11 +27,11 @@ pub(crate) async fn evolve(session: &Session, target: &mut Target, fields: &[Fie
         // The hash of a value depends on its type, so rows would move while readers still look for them on the old shard.
         let is_routed_by = tables.iter().any(|table| table.routes_by(&field.name));
         let is_in_key = column.is_in_partition_key != 0 || column.is_in_sorting_key != 0;
-        let new = wider(&column.r#type, &field.r#type, !is_in_key).filter(|_| !is_routed_by);
+        let new = wider(&column.data_type, &field.r#type, !is_in_key).filter(|_| !is_routed_by);
         let (Some(new), Some(element)) = (new, elements.get_mut(at)) else { continue };
-        difference.push(format!("widen {quoted} from {} to {new}", column.r#type));
-        *element = format!("{quoted} {}", named(element).1.replacen(&column.r#type, &new, 1));
-        (column.r#type, column.is_changed) = (new, true);
+        difference.push(format!("widen {quoted} from {} to {new}", column.data_type));
+        *element = format!("{quoted} {}", named(element).1.replacen(&column.data_type, &new, 1));
+        (column.listed.data_type, column.is_changed) = (new, true);
     }
     if difference.is_empty() {
         return Ok(difference);

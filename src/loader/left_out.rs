@@ -24,11 +24,10 @@ pub(crate) async fn check_left_out(
         left_out.retain(|column| own.iter().any(|it| it.name == column.name));
     }
     let (shown, mut guards) = (format!("{}.{source}", target.database), Vec::new());
-    for Column { name, r#type, default_kind, default_expression, .. } in left_out {
-        let name = identifier(name);
-        let cause = format!("the query reads {shown}, but does not return its {default_kind} column {name}");
-        let is_input =
-            |it: &&Column| it.default_kind == "EPHEMERAL" && has_name(default_expression, &it.name);
+    for column in left_out {
+        let (name, kind, default) = (identifier(&column.name), column.kind, &column.default);
+        let cause = format!("the query reads {shown}, but does not return its {kind} column {name}");
+        let is_input = |it: &&Column| it.is_ephemeral() && has_name(default, &it.name);
         let inputs = Vec::from_iter(target.columns.iter().filter(is_input));
         if let Some(input) = inputs.iter().find(|input| !is_returned(input)) {
             let input = identifier(&input.name);
@@ -42,7 +41,7 @@ pub(crate) async fn check_left_out(
                 "{OWN_MESSAGE}{cause}, whose expression now gives other values than are stored. \
                  Return {name} to keep them, as in SELECT *, {name}. To replace them, return the expression AS {name}{OWN_MESSAGE}"
             ));
-            let computed = format!("CAST({default_expression}, {})", literal(r#type));
+            let computed = format!("CAST({default}, {})", literal(&column.data_type));
             guards
                 .push(format!("throwIf(toString(tuple({name})) != toString(tuple({computed})), {message})"));
         }

@@ -72,13 +72,13 @@ impl Sorting {
         let mut expressions = vec![self.keys.clone()];
         while let Some(expression) = expressions.pop() {
             for column in left.extract_if(.., |it| has_name(&expression, &it.name)) {
-                let data_type = literal(&column.r#type);
+                let data_type = literal(&column.data_type);
                 let value = match query.columns.iter().position(|name| *name == column.name) {
                     Some(at) => aliases[at].clone(),
-                    None if column.default_expression.is_empty() => {
+                    None if column.default.is_empty() => {
                         format!("defaultValueOfTypeName({data_type})")
                     }
-                    None => column.default_expression.clone(),
+                    None => column.default.clone(),
                 };
                 stored.push(format!("CAST({value}, {data_type}) AS {}", identifier(&column.name)));
                 expressions.push(value);

@@ -55,7 +55,7 @@ impl Query {
         for column in described {
             query.add(column, target).map_err(Error::Refused)?;
         }
-        let missing = query.left_out(target).find(|column| column.default_kind.is_empty());
+        let missing = query.left_out(target).find(|column| !column.has_default());
         match missing {
             Some(missing) => Err(Error::Refused(format!(
                 "the query does not return the column {} of {}, which has no DEFAULT",
@@ -89,8 +89,8 @@ impl Query {
         if self.columns.contains(&name) {
             return Err(format!("the query returns the column {quoted} twice"));
         }
-        let writable = || target.columns.iter().filter(|column| column.default_kind != "ALIAS");
-        let Some(Column { r#type: to, .. }) = writable().find(|column| column.name == name) else {
+        let writable = || target.columns.iter().filter(|column| !column.is_alias());
+        let Some(to) = writable().find(|column| column.name == name).map(|column| &column.data_type) else {
             let known: Vec<String> = writable().map(|column| identifier(&column.name)).collect();
             return Err(format!(
                 "the query returns the column {quoted}, but {shown} takes only {}. Columns are matched by name, so rename it with AS, leave it out, or add it with --evolve",

@@ -4,10 +4,12 @@ use super::definition::Definition;
 use crate::author::{Error, Result, Session, on_each_replica};
 use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::table::column::{self, DefaultKind};
 use publication_protocol::sql::table::ttl::Ttl;
 use publication_protocol::types::identity::CANDIDATE_INFIX;
 use serde::Deserialize;
 use std::collections::BTreeSet;
+use std::ops::Deref;
 
 /// What stands for the structure of a missing target. No table has this digest, so the operator blocks the publication if
 /// another run or a person has created the target meanwhile.
@@ -43,11 +45,8 @@ pub(crate) struct Field {
 
 #[derive(Clone, Default, Deserialize, PartialEq, Eq)]
 pub(super) struct Column {
-    pub name: String,
-    pub r#type: String,
-    /// Empty, `DEFAULT`, `MATERIALIZED`, `ALIAS` or `EPHEMERAL`.
-    pub default_kind: String,
-    pub default_expression: String,
+    #[serde(flatten)]
+    pub listed: column::Column,
     pub is_in_partition_key: u8,
     pub is_in_sorting_key: u8,
     /// The live table lacks it.
@@ -58,23 +57,26 @@ pub(super) struct Column {
     pub is_changed: bool,
 }
 
+impl Deref for Column {
+    type Target = column::Column;
+
+    fn deref(&self) -> &column::Column {
+        &self.listed
+    }
+}
+
 impl Column {
     pub(super) fn new(Field { name, r#type }: &Field) -> Self {
-        Self { name: name.clone(), r#type: r#type.clone(), is_new: true, ..Self::default() }
+        Self {
+            listed: column::Column::new(name.clone(), r#type.clone(), DefaultKind::None),
+            is_new: true,
+            ..Self::default()
+        }
     }
 
     /// Its name and type, for SQL.
     pub(super) fn declaration(&self) -> String {
-        format!("{} {}", identifier(&self.name), self.r#type)
-    }
-
-    pub(super) fn is_like(&self, other: &Self) -> bool {
-        (&self.name, &self.r#type, &self.default_kind, &self.default_expression)
-            == (&other.name, &other.r#type, &other.default_kind, &other.default_expression)
-    }
-
-    pub(super) fn is_stored(&self) -> bool {
-        !matches!(self.default_kind.as_str(), "ALIAS" | "EPHEMERAL")
+        format!("{} {}", identifier(&self.name), self.data_type)
     }
 }
 
@@ -380,8 +382,9 @@ impl Target {
 
 pub(super) async fn columns(session: &Session, database: &str, table: &str) -> Result<Vec<Column>> {
     let sql = format!(
-        "SELECT name, type, default_kind, default_expression, is_in_partition_key, is_in_sorting_key FROM system.columns \
+        "SELECT {}, is_in_partition_key, is_in_sorting_key FROM system.columns \
          WHERE database = {} AND table = {} ORDER BY position",
+        column::Column::FIELDS,
         literal(database),
         literal(table)
     );

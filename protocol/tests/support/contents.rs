@@ -7,7 +7,7 @@ use super::world::World;
 use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{
-    Audit, CheckTerms, Column, ContentAnswer, ContentAsk, Measured, ReplicaContent, TableContent,
+    Audit, CheckTerms, ContentAnswer, ContentAsk, Measured, ReplicaContent, TableContent,
 };
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
@@ -16,6 +16,7 @@ use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{Conclusion, ObjectState, Tracker};
 use publication_protocol::observation::replicas::{ReplicasAnswer, ReplicasAsk};
 use publication_protocol::record::Approval;
+use publication_protocol::sql::table::column::Column;
 use publication_protocol::types::canonical::Digest;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -42,8 +43,9 @@ pub struct Contents {
 pub fn table(uuid: u64, rows: u64, columns: &[(&str, &str, &str)]) -> TableContent {
     let mut table = TableContent::default();
     (table.uuid, table.engine, table.rows) = (uuid.to_string(), "ReplicatedMergeTree".into(), rows);
-    let column =
-        |(name, of, kind): &(&str, &str, &str)| Column::new((*name).into(), (*of).into(), (*kind).into());
+    let column = |(name, of, kind): &(&str, &str, &str)| {
+        Column::new((*name).into(), (*of).into(), (*kind).to_owned().into())
+    };
     table.columns = columns.iter().map(column).collect();
     table
 }

@@ -9,11 +9,12 @@ use crate::clickhouse::transport::long::QueryLimits;
 use crate::clickhouse::transport::settings::NO_CONDITION_CACHE;
 use futures::future::try_join_all;
 use publication_protocol::admission::checks::{
-    Column, ContentAnswer, ContentAsk, Job, Measurement, Query, Reading, ReplicaContent, Scan, TableContent,
+    ContentAnswer, ContentAsk, Job, Measurement, Query, Reading, ReplicaContent, Scan, TableContent,
     Unmeasured,
 };
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::sql::engine::EngineName;
+use publication_protocol::sql::table::column::Column;
 use publication_protocol::types::identity::ServerUuid;
 
 rows! {
@@ -48,7 +49,7 @@ impl ContentRow {
         let mut table = TableContent::default();
         (table.uuid, table.engine, table.rows) = (uuid, engine, rows);
         table.columns =
-            columns.into_iter().map(|(_, _, name, of, kind)| Column::new(name, of, kind)).collect();
+            columns.into_iter().map(|(_, _, name, of, kind)| Column::new(name, of, kind.into())).collect();
         Some(table)
     }
 }

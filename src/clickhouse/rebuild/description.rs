@@ -7,10 +7,10 @@ use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::candidate::redesign::deduplication::WINDOWS;
 use publication_protocol::rebuild::chunks::threads::Allowance;
-use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::rebuild::table::side::{Structure, may_keep_bools};
 use publication_protocol::rebuild::writers::Profile;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::column::Column;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Leaves the row policies and the aggregate functions in the stack.

@@ -14,8 +14,8 @@ use publication_protocol::driver::rebuild::port::{Description, Effort, QUERY_PRE
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::chunks::threads::Allowance;
-use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::column::Column;
 use publication_protocol::types::identity::{Names, ServerUuid};
 use publication_protocol::types::server_error::*;
 use std::collections::BTreeSet;

@@ -10,9 +10,11 @@ use publication_protocol::sql::outer::{has_outer, split};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::column;
 use publication_protocol::sql::table::key::elements;
 use publication_protocol::sql::table::listed::ListedTable;
 use serde::Deserialize;
+use std::ops::Deref;
 
 /// What FINAL does with the rows of one sorting key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,17 +33,23 @@ pub(in crate::diff) enum Merging {
 
 #[derive(Debug, Clone, Default, Deserialize, PartialEq, Eq)]
 pub(in crate::diff) struct Column {
-    pub name: String,
-    pub data_type: String,
+    #[serde(flatten)]
+    listed: column::Column,
     pub position: u64,
-    default_kind: String,
-    default_expression: String,
     /// It is the type of an aggregate state's result.
     #[serde(skip)]
     pub result_type: Option<String>,
     /// The value depends on the time of the read, because of a TTL or of a default that some part does not store.
     #[serde(skip)]
     pub depends_on_time: bool,
+}
+
+impl Deref for Column {
+    type Target = column::Column;
+
+    fn deref(&self) -> &column::Column {
+        &self.listed
+    }
 }
 
 impl Column {
@@ -54,17 +62,9 @@ impl Column {
         State::of(&Type::parse(&self.data_type)).map_or_else(|| value.to_owned(), |it| it.result(value))
     }
 
-    pub(super) fn is_stored(&self) -> bool {
-        self.is_readable() && self.default_kind != "ALIAS"
-    }
-
-    pub(super) fn is_readable(&self) -> bool {
-        self.default_kind != "EPHEMERAL"
-    }
-
     /// Whether a part that lacks this column gives another value in each read.
     pub(in crate::diff) fn has_changing_default(&self) -> bool {
-        self.is_readable() && is_nondeterministic(&self.default_expression)
+        !self.is_ephemeral() && is_nondeterministic(&self.default)
     }
 }
 
@@ -172,7 +172,7 @@ impl Table {
     }
 
     pub(super) fn column(&self, name: &str) -> Option<&Column> {
-        self.columns.iter().find(|it| it.name == name && it.is_readable())
+        self.columns.iter().find(|it| it.name == name && !it.is_ephemeral())
     }
 
     /// Gives the columns that these expressions read.
@@ -248,8 +248,11 @@ pub(super) mod tests {
             ..ListedTable::default()
         };
         let column = |(name, data_type): &(&str, &str)| Column {
-            name: (*name).to_owned(),
-            data_type: (*data_type).to_owned(),
+            listed: column::Column::new(
+                (*name).to_owned(),
+                (*data_type).to_owned(),
+                column::DefaultKind::None,
+            ),
             ..Column::default()
         };
         Table::of(TableName::default(), &listed, columns.iter().map(column).collect(), "UTC").unwrap()

@@ -1,6 +1,6 @@
 //! Finds what the new cluster defines otherwise than the source, as after a migration between two runs. The copied rows do not show it.
 
-use super::fit::{Column, Columns, further_elements};
+use super::fit::{Columns, further_elements};
 use super::mention::on_cluster;
 use super::names;
 use super::object::Object;
@@ -11,6 +11,7 @@ use publication_protocol::rebuild::candidate::redesign::deduplication::{ServerWi
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::lexer::outer_parts;
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::table::column::{Column, DefaultKind};
 use std::collections::BTreeSet;
 
 /// Two statements whose texts differ. Versions of ClickHouse print brackets differently, so the new server must print both to compare them.
@@ -65,22 +66,16 @@ impl Schema<'_> {
         let Some(present) = self.namesake(&object.name).map(|it| it.store(self.present)) else {
             return Vec::new();
         };
-        let select = |Column { default_kind, default_expression, data_type, .. }: &Column| {
-            let expression = if default_expression.is_empty() { "NULL" } else { default_expression };
+        let select = |column: &Column| {
+            let expression = if column.default.is_empty() { "NULL" } else { &column.default };
             // The types of stored columns are compared with the rest of the table.
-            let data_type =
-                if ["ALIAS", "EPHEMERAL"].contains(&default_kind.as_str()) { data_type.as_str() } else { "" };
-            format!("SELECT {}, {}, {expression}", literal(default_kind), literal(data_type))
+            let data_type = if column.is_stored() { "" } else { &column.data_type };
+            format!("SELECT {}, {}, {expression}", literal(&column.kind.to_string()), literal(data_type))
         };
         let drift = |own: &Column| {
             let (name, table) = (identifier(&own.name), &object.name);
             let namesake = new.of(&present.name).iter().find(|it| it.name == own.name);
-            let declared = format!(
-                "{name} {} {} {}",
-                own.data_type,
-                own.default_kind,
-                self.moved(&own.default_expression)
-            );
+            let declared = format!("{name} {} {} {}", own.data_type, own.kind, self.moved(&own.default));
             let (what, command) = match namesake {
                 None if own.is_stored() => return None,
                 None => (
@@ -89,8 +84,8 @@ impl Schema<'_> {
                 ),
                 Some(namesake) => (
                     "has another default than on the source, so later rows would get other values",
-                    match own.default_kind.as_str() {
-                        "" => format!("MODIFY COLUMN {name} REMOVE {}", namesake.default_kind),
+                    match own.kind {
+                        DefaultKind::None => format!("MODIFY COLUMN {name} REMOVE {}", namesake.kind),
                         _ => format!("MODIFY COLUMN {declared}"),
                     },
                 ),

@@ -6,42 +6,22 @@ use publication_protocol::sql::data_type::Type;
 use publication_protocol::sql::lexer::{from_first_bracket, split_arguments};
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::sql::shape::Shape;
+use publication_protocol::sql::table::column::Column;
 use publication_protocol::sql::table::key::elements;
 use publication_protocol::sql::table::ttl::Ttl;
-use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// A row of `system.columns`.
-#[derive(Debug, Clone, Deserialize)]
-pub(in crate::import) struct Column {
-    pub table: String,
-    pub name: String,
-    pub data_type: String,
-    pub default_kind: String,
-    pub default_expression: String,
-}
-
-impl Column {
-    pub(in crate::import) const SELECT: &str =
-        "SELECT table, name, type AS data_type, default_kind, default_expression FROM system.columns";
-
-    /// Whether it has values in the parts.
-    pub(in crate::import) fn is_stored(&self) -> bool {
-        !["ALIAS", "EPHEMERAL"].contains(&self.default_kind.as_str())
-    }
-
-    /// Some servers print the version of an aggregate state, and others leave it out.
-    fn declaration(&self) -> String {
-        let Type { name, mut arguments, text, .. } = Type::parse(&self.data_type);
-        let is_versioned =
-            name == "AggregateFunction" && arguments.first().is_some_and(|it| it.parse::<u32>().is_ok());
-        let data_type = if is_versioned {
-            text.replacen(&format!("{}, ", arguments.remove(0)), "", 1)
-        } else {
-            self.data_type.clone()
-        };
-        format!("{} {data_type}", identifier(&self.name))
-    }
+/// Some servers print the version of an aggregate state, and others leave it out.
+fn declaration(column: &Column) -> String {
+    let Type { name, mut arguments, text, .. } = Type::parse(&column.data_type);
+    let is_versioned =
+        name == "AggregateFunction" && arguments.first().is_some_and(|it| it.parse::<u32>().is_ok());
+    let data_type = if is_versioned {
+        text.replacen(&format!("{}, ", arguments.remove(0)), "", 1)
+    } else {
+        column.data_type.clone()
+    };
+    format!("{} {data_type}", identifier(&column.name))
 }
 
 /// The columns of a database, by their tables.
@@ -87,7 +67,7 @@ pub(in crate::import) fn lookups<'a>(
 ) -> Vec<(&'a Column, &'a Object)> {
     let mut found = Vec::new();
     for column in new.1.iter().filter(|it| source.iter().all(|own| own.name != it.name)) {
-        for object in new.0.named_in(&column.default_expression, database, all) {
+        for object in new.0.named_in(&column.default, database, all) {
             found.extend(
                 object.needs_in_the_end(database, all).into_iter().chain([object]).map(|it| (*column, it)),
             );
@@ -105,7 +85,7 @@ pub(in crate::import) fn further_elements(table: &Object) -> Vec<String> {
 
 /// Gives all that decides which rows a table keeps. Codecs, indexes, settings and moves between disks do not.
 fn lines(table: &Object, columns: &[&Column]) -> Vec<String> {
-    let mut lines = Vec::from_iter(columns.iter().map(|it| it.declaration()));
+    let mut lines = Vec::from_iter(columns.iter().map(|it| declaration(it)));
     lines.push(format!("ENGINE = {}", table.parsed_engine().without_replication()));
     for (clause, key) in [
         ("PARTITION BY", &table.partition_key),
@@ -134,11 +114,9 @@ mod tests {
         let table =
             |engine: &str| object("t", engine, &format!("CREATE TABLE d.t (`d` Date) ENGINE = {engine}"));
         let column = |name: &str, data_type: &str| Column {
-            table: "t".into(),
             name: name.into(),
             data_type: data_type.into(),
-            default_kind: String::new(),
-            default_expression: String::new(),
+            ..Column::default()
         };
         let old = table("ReplacingMergeTree(d) ORDER BY d TTL d + 9 TO VOLUME 'cold', d + 60");
         let new =

@@ -1,7 +1,7 @@
 //! The SQL that tells whether the rows of a table are past a TTL, and whether its parts know of that TTL.
 
-use super::fit::Column;
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::table::column::Column;
 use publication_protocol::sql::table::ttl::Ttl;
 
 /// Gives a row's deadline in seconds.
@@ -12,9 +12,9 @@ pub(in crate::import) fn deadline(ttl: &Ttl) -> String {
 /// Gives the condition for the rows that are past their deadline, and still have something to lose. A deadline of 0 means never.
 pub(in crate::import) fn is_due(ttl: &Ttl, columns: &[Column]) -> String {
     let column = columns.iter().find(|it| Some(&it.name) == ttl.column.as_ref());
-    let has_value = column.map(|Column { name, data_type, default_expression, .. }| {
+    let has_value = column.map(|Column { name, data_type, default, .. }| {
         let data_type = literal(data_type);
-        let default = match default_expression.as_str() {
+        let default = match default.as_str() {
             "" => format!("defaultValueOfTypeName({data_type})"),
             expression => format!("CAST({expression}, {data_type})"),
         };

@@ -5,11 +5,11 @@
 
 use crate::import::Result;
 use crate::import::endpoint::Endpoint;
-use crate::import::rules::fit::Column;
 use crate::import::rules::object::Object;
 use crate::import::rules::ttl::{deadline, is_due, shown, stored_deadlines};
 use futures::future::join_all;
 use publication_protocol::sql::quoting::identifier;
+use publication_protocol::sql::table::column::Column;
 use publication_protocol::sql::table::ttl::Ttl;
 use serde::Deserialize;
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use crate::author::Error::Refused;
 use crate::import::endpoint::{Endpoint, Named};
-use crate::import::rules::fit::{Column, further_elements};
+use crate::import::rules::fit::further_elements;
 use crate::import::rules::object::Object;
 use crate::import::rules::plan::Plan;
 use crate::import::rules::schema::Schema;
@@ -11,6 +11,7 @@ use crate::import::{Result, each};
 use publication_protocol::sql::lexer::{has_name, outer_parts, unquoted};
 use publication_protocol::sql::outer::split;
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::table::column::Column;
 use publication_protocol::sql::table::key::elements;
 use std::collections::BTreeSet;
 

@@ -4,7 +4,7 @@ use super::Found;
 use crate::author::Error::Refused;
 use crate::author::Server;
 use crate::import::endpoint::Objects;
-use crate::import::rules::fit::{Column, differences};
+use crate::import::rules::fit::differences;
 use crate::import::rules::object::Object;
 use crate::import::rules::plan::Plan;
 use crate::import::rules::schema::Schema;
@@ -13,6 +13,7 @@ use crate::import::table::{ShardCopy, Table};
 use crate::import::{Import, Result};
 use publication_protocol::sql::outer::split;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::column::Column;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Import<'_> {

@@ -191,7 +191,7 @@ fn table(mut lines: Lines, file: &File, header: &mut Header) -> Result<(Table, V
     let mut fields = Vec::new();
     for (at, name) in names.iter().enumerate() {
         let column = if name.is_empty() { None } else { header.take(name, &place)? };
-        if let Some(column) = column.as_ref().filter(|column| Type::parse(&column.r#type).name == "Map") {
+        if let Some(column) = column.as_ref().filter(|column| Type::parse(&column.data_type).name == "Map") {
             let name = identifier(&column.name);
             return Err(refused(format!(
                 "it cannot read the Map {name} from CSV or TSV. Use JSON lines or Parquet"
@@ -256,7 +256,7 @@ fn unknown(row: &Row, header: &Header) -> Vec<String> {
 
 /// A value may happen to be the name of a column. Its row still leaves most columns unnamed.
 fn names_few(row: &Row, header: &Header) -> bool {
-    let needed = header.columns.iter().filter(|column| column.default_kind.is_empty()).count();
+    let needed = header.columns.iter().filter(|column| !column.has_default()).count();
     row.names().iter().filter(|name| header.column(name).is_some()).count() * 2 <= needed
 }
 

@@ -27,7 +27,7 @@ impl Fields {
     pub(super) fn new(fields: &[Field], file: &File, is_trimmed: bool, is_padded: bool) -> Self {
         let text = |field: &Field| {
             let column = field.column.as_ref()?;
-            let stored = Type::parse(&column.r#type);
+            let stored = Type::parse(&column.data_type);
             matches!(stored.kind(), Kind::Text | Kind::Enum)
                 .then(|| Text { column: identifier(&column.name), is_nullable: stored.nullable })
         };

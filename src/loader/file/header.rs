@@ -3,6 +3,7 @@
 use super::{Column, Field, Target, refused};
 use crate::author::Result;
 use publication_protocol::sql::quoting::identifier;
+use publication_protocol::sql::table::column::DefaultKind;
 
 pub(super) struct Header {
     table: String,
@@ -17,8 +18,7 @@ pub(super) struct Header {
 
 impl Header {
     pub(super) fn new(target: &Target, ignored: &[String]) -> Self {
-        let columns =
-            target.columns.iter().filter(|column| column.default_kind != "ALIAS").cloned().collect();
+        let columns = target.columns.iter().filter(|column| !column.is_alias()).cloned().collect();
         let (unseen, ignored) = (ignored.to_vec(), ignored.iter().map(|name| plain(name)).collect());
         Self { table: target.shown(), columns, ignored, unseen, matched: Vec::new(), warnings: Vec::new() }
     }
@@ -64,9 +64,11 @@ impl Header {
         for column in self.columns.iter().filter(|column| !loaded.contains(column)) {
             let missing =
                 format!("the file does not give the column {} of {}", identifier(&column.name), self.table);
-            match column.default_kind.as_str() {
-                "" => return Err(refused(format!("{missing}, which has no DEFAULT. Add it to the file"))),
-                "MATERIALIZED" => {}
+            match column.kind {
+                DefaultKind::None => {
+                    return Err(refused(format!("{missing}, which has no DEFAULT. Add it to the file")));
+                }
+                DefaultKind::Materialized => {}
                 _ => self.warnings.push(format!("{missing}, so it gets its default")),
             }
         }

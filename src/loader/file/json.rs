@@ -26,8 +26,7 @@ pub(super) fn layout(lines: Lines, header: &mut Header) -> Result<Layout> {
         fields.push(Field { column: header.take(&name, &place)?, name, kind: Kind::Json });
     }
     // Many writers leave out the key of a null.
-    let may_be_absent =
-        |column: &Column| column.default_kind.is_empty() && Type::parse(&column.r#type).nullable;
+    let may_be_absent = |column: &Column| !column.has_default() && Type::parse(&column.data_type).nullable;
     for column in header.columns.iter().filter(|column| may_be_absent(column)) {
         let is_absent =
             fields.iter().all(|field| field.column.as_ref() != Some(column) && field.name != column.name);

@@ -26,7 +26,7 @@ impl Locale {
     pub(super) fn new(fields: &[Field], file: &File, may_have_decimal_comma: bool) -> Self {
         let mut locale = Self::default();
         for (at, field) in fields.iter().enumerate() {
-            match field.column.as_ref().map(|column| Type::parse(&column.r#type).kind()) {
+            match field.column.as_ref().map(|column| Type::parse(&column.data_type).kind()) {
                 Some(Kind::Date | Kind::DateTime) if file.day_first.is_none() => locale.dates.push(at),
                 Some(Kind::Float | Kind::Decimal)
                     if file.decimal_comma.is_none() && may_have_decimal_comma =>

@@ -24,7 +24,7 @@ pub(super) fn could_be_row(fields: &[String], names: &[String], header: &Header,
     let (mut values, mut all_fit) = (0, fields.len() == names.len());
     for (field, name) in fields.iter().zip(names) {
         let Some(column) = header.column(name).filter(|_| !header.ignores(name)) else { continue };
-        let stored = Type::parse(&column.r#type);
+        let stored = Type::parse(&column.data_type);
         if !field.is_empty() && resembles(field, &stored) {
             values += 1;
         } else if !(is_null(field) && (stored.nullable || resembles("", &stored))) {

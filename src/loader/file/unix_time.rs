@@ -69,7 +69,11 @@ pub(super) fn units(file: &File, fields: &[Field], header: &Header) -> Result<BT
 /// The name of the field's column, if that takes times and the file does not state them as such.
 fn time_column(field: &Field) -> Option<&String> {
     let is_stated = matches!(&field.kind, Kind::Typed(stated) if has_time(stated));
-    field.column.as_ref().filter(|column| has_time(&column.r#type) && !is_stated).map(|column| &column.name)
+    field
+        .column
+        .as_ref()
+        .filter(|column| has_time(&column.data_type) && !is_stated)
+        .map(|column| &column.name)
 }
 
 fn has_time(of: &str) -> bool {

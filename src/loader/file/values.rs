@@ -81,7 +81,7 @@ impl Test {
 impl Field {
     /// The type that ClickHouse reads it as.
     pub(super) fn input(&self) -> String {
-        let to = self.column.as_ref().map(|column| Type::parse(&column.r#type));
+        let to = self.column.as_ref().map(|column| Type::parse(&column.data_type));
         match (&self.kind, to) {
             (Kind::Typed(stated), _) => stated.clone(),
             (Kind::Json, Some(to)) => with_text_inside(&to),
@@ -107,7 +107,7 @@ pub(super) fn select(
         let (name, from) = (identifier(&field.name), field.input());
         structure.push(format!("{name} {}", from.replace(UUID_BYTES, UUID_STORED)));
         let Some(column) = &field.column else { continue };
-        let (quoted, to) = (identifier(&column.name), &column.r#type);
+        let (quoted, to) = (identifier(&column.name), &column.data_type);
         let spelling = Spelling {
             decimal_comma: file.decimal_comma,
             day_first: file.day_first,

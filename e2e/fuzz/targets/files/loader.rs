@@ -26,11 +26,7 @@ const COLUMNS: [(&str, &str, &str); 9] = [
 ];
 
 pub(crate) async fn load(file: File) -> Result<()> {
-    let column = |(name, r#type, default_kind): (&str, &str, &str)| Column {
-        name: name.into(),
-        r#type: r#type.into(),
-        default_kind: default_kind.into(),
-    };
+    let column = |(name, data_type, kind): (&str, &str, &str)| Column::of(name, data_type, kind);
     let target = Target { columns: COLUMNS.map(column).into() };
     let query = file.open(&Session).await?.check(&Session, &target).await?;
     query.upload.expect("an upload").send(&Session, "INSERT", &[], &target.columns, false).await
@@ -111,10 +107,26 @@ mod session {
 }
 
 mod target {
+    use publication_protocol::sql::table::column;
+
     #[derive(Clone, PartialEq)]
-    pub(super) struct Column {
-        pub name: String,
-        pub r#type: String,
-        pub default_kind: String,
+    pub(super) struct Column(column::Column);
+
+    impl Column {
+        pub(super) fn of(name: &str, data_type: &str, kind: &str) -> Self {
+            Self(column::Column::new(name.into(), data_type.into(), kind.to_owned().into()))
+        }
+
+        pub(super) fn new(field: &super::Field) -> Self {
+            Self::of(&field.name, &field.r#type, "")
+        }
+    }
+
+    impl std::ops::Deref for Column {
+        type Target = column::Column;
+
+        fn deref(&self) -> &column::Column {
+            &self.0
+        }
     }
 }

@@ -1,49 +1,17 @@
 //! How the candidate's columns differ from the target's.
 
-/// One row of `system.columns`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub struct Column {
-    pub name: String,
-    /// Its type, as the server prints it.
-    pub data_type: String,
-    /// Empty, `DEFAULT`, `MATERIALIZED`, `ALIAS` or `EPHEMERAL`.
-    pub default_kind: String,
+use crate::sql::table::column::Column;
+
+fn is_like(before: &Column, after: &Column) -> bool {
+    (&before.name, &before.data_type, before.kind.readable())
+        == (&after.name, &after.data_type, after.kind.readable())
 }
 
-impl Column {
-    /// From the catalog.
-    pub fn new(name: String, data_type: String, default_kind: String) -> Self {
-        Self { name, data_type, default_kind }
-    }
-
-    /// 0: no query can read it; 1: only by name; 2: `SELECT *` returns it.
-    fn visibility(&self) -> u8 {
-        match self.default_kind.as_str() {
-            "EPHEMERAL" => 0,
-            "MATERIALIZED" | "ALIAS" => 1,
-            _ => 2,
-        }
-    }
-
-    pub(super) fn is_readable(&self) -> bool {
-        self.visibility() > 0
-    }
-
-    pub(crate) fn is_stored(&self) -> bool {
-        self.is_readable() && self.default_kind != "ALIAS"
-    }
-
-    fn is_like(&self, other: &Self) -> bool {
-        (&self.name, &self.data_type, self.visibility())
-            == (&other.name, &other.data_type, other.visibility())
-    }
-
-    fn shown_type(&self) -> String {
-        if self.visibility() == 2 {
-            self.data_type.clone()
-        } else {
-            format!("{} {}", self.data_type, self.default_kind)
-        }
+fn shown_type(column: &Column) -> String {
+    if column.is_ordinary() {
+        column.data_type.clone()
+    } else {
+        format!("{} {}", column.data_type, column.kind)
     }
 }
 
@@ -68,11 +36,11 @@ impl Change {
         let Some((previous, old)) = old else { return Self { rows, ..Self::default() } };
         let only_in = |these: &[Column], others: &[Column]| {
             let only = these.iter().filter(|column| named(others, &column.name).is_none());
-            only.map(|column| format!("{} {}", column.name, column.shown_type())).collect()
+            only.map(|column| format!("{} {}", column.name, shown_type(column))).collect()
         };
         let changed = old.iter().filter_map(|before| {
-            let after = named(new, &before.name).filter(|after| !after.is_like(before))?;
-            Some(format!("{} {} -> {}", before.name, before.shown_type(), after.shown_type()))
+            let after = named(new, &before.name).filter(|after| !is_like(after, before))?;
+            Some(format!("{} {} -> {}", before.name, shown_type(before), shown_type(after)))
         });
         Self {
             rows,
@@ -92,13 +60,13 @@ pub(super) fn named<'a>(columns: &'a [Column], name: &str) -> Option<&'a Column>
 pub(super) fn incompatible(old: &[Column], new: &[Column]) -> usize {
     let kept = |before: &Column| {
         named(new, &before.name).is_some_and(|after| {
-            after.data_type == before.data_type && after.visibility() >= before.visibility()
+            after.data_type == before.data_type && after.kind.readable() >= before.kind.readable()
         })
     };
-    old.iter().filter(|before| before.is_readable() && !kept(before)).count()
+    old.iter().filter(|before| !before.is_ephemeral() && !kept(before)).count()
 }
 
 /// At how many positions the two lists differ.
 pub(super) fn different(old: &[Column], new: &[Column]) -> usize {
-    old.len().max(new.len()) - old.iter().zip(new).filter(|(before, after)| before.is_like(after)).count()
+    old.len().max(new.len()) - old.iter().zip(new).filter(|(before, after)| is_like(before, after)).count()
 }

@@ -1,6 +1,6 @@
 //! the content version, and the digest that binds results and approvals to it.
 
-use super::{CheckTerms, Column, Test};
+use super::{CheckTerms, Test};
 use crate::admission::Admitted;
 use crate::observation::failure::ReadFailure;
 use crate::observation::generation::GenerationIdentity;
@@ -9,6 +9,7 @@ use crate::observation::unread::read_failures;
 use crate::record::Record;
 use crate::sql::engine::EngineName;
 use crate::sql::parse::{Token, tokenize};
+use crate::sql::table::column::Column;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

@@ -10,7 +10,7 @@ mod orphans;
 mod queries;
 mod unmeasured;
 
-pub use columns::{Change, Column};
+pub use columns::Change;
 pub use content::{ContentAnswer, ContentAsk, ReplicaContent, Subject, TableContent};
 pub use judge::{Audit, audit, recheck};
 pub(crate) use judge::{approval, unapproved};

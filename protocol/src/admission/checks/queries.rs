@@ -1,6 +1,6 @@
 //! the queries of each check, and what their answers add up to.
 
-use super::columns::{Column, different, incompatible, named};
+use super::columns::{different, incompatible, named};
 use super::content::{Content, ContentAsk, Group, TableContent};
 use super::{Check, Test};
 use crate::observation::failure::ReadFailure;
@@ -8,6 +8,7 @@ use crate::observation::inventory::Replica;
 use crate::record::CheckKind;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -132,7 +133,7 @@ impl Planned<'_> {
         let (Test::Unique(names) | Test::NotNull(names)) = &self.check.test else { return None };
         names.iter().find_map(|name| match named(&self.content.first.table.columns, name) {
             Some(column) if column.is_stored() => None,
-            Some(column) if column.is_readable() => {
+            Some(column) if !column.is_ephemeral() => {
                 Some(format!("{} is not stored; use an sql check for an ALIAS column", identifier(name)))
             }
             _ => Some(format!("the candidate has no column {}", identifier(name))),

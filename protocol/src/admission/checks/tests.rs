@@ -8,6 +8,7 @@ use crate::observation::inventory::{Inventory, Replica};
 use crate::record::CheckOutcome::{Failed, NotRun, Passed, Running};
 use crate::record::ReplicaTables;
 use crate::sql::parse::TableName;
+use crate::sql::table::column::{Column, DefaultKind};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -49,7 +50,7 @@ pub(crate) fn answer(change: impl Fn(&mut ReplicaContent)) -> ContentAnswer {
         uuid: uuid.into(),
         engine: "ReplicatedMergeTree".into(),
         rows,
-        columns: vec![Column::new("id".into(), "UInt64".into(), String::new())],
+        columns: vec![Column::new("id".into(), "UInt64".into(), DefaultKind::None)],
     };
     let mut content = ReplicaContent {
         table: table("new", 10),
@@ -117,7 +118,8 @@ fn a_stored_column_is_checked_and_an_ephemeral_one_does_not_exist() {
         ("MATERIALIZED", Running, None),
         ("EPHEMERAL", NotRun, Some("the candidate has no column `id`")),
     ] {
-        let audit = judged(&terms(not_null()), &answer(|it| it.table.columns[0].default_kind = kind.into()));
+        let audit =
+            judged(&terms(not_null()), &answer(|it| it.table.columns[0].kind = kind.to_owned().into()));
         assert_eq!(audit.checked.results[0].result, result, "{kind}");
         assert_eq!(audit.not_run.get("c").map(String::as_str), why);
     }

@@ -1,11 +1,12 @@
 //! N-5, P-4: whether a dependent of the target works as before with the candidate in its place.
 
-use super::columns::{Column, Readable, columns_of, gains_aggregate, holds, uuids_as_text};
+use super::columns::{Column, columns_of, gains_aggregate, holds, uuids_as_text};
 use super::usage::{Selection, Usage, names_in};
 use super::{Definition, ReplicaFacts};
 use crate::observation::rebuild::Both;
 use crate::sql::engine::EngineName;
 use crate::sql::parse::tokenize;
+use crate::sql::table::column::Readable;
 use crate::types::identity::Names;
 
 /// Target and candidate on one replica.

@@ -3,17 +3,8 @@
 use crate::observation::rebuild::Both;
 use crate::sql::data_type::Type;
 use crate::sql::parse::{Token, fingerprint, render, table_elements};
+use crate::sql::table::column::{DefaultKind, Readable};
 use crate::sql::walk::{parenthesised, split_list};
-
-/// How a query can read a column, from least to most.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Readable {
-    /// EPHEMERAL.
-    Never,
-    /// MATERIALIZED and ALIAS, which `SELECT *` leaves out.
-    ByName,
-    Always,
-}
 
 pub(in crate::admission) struct Column {
     pub(in crate::admission) name: String,
@@ -73,14 +64,18 @@ pub(super) fn column(element: &[Token]) -> Option<Column> {
     };
     let arguments = parenthesised(rest.get(1..)?).map_or(0, |inside| inside.len() + 2);
     let (data_type, clauses) = rest.split_at_checked(1 + arguments)?;
-    let readable = match clauses.first() {
-        Some(kind) if kind.is_word("EPHEMERAL") => Readable::Never,
-        Some(kind) if kind.is_word("MATERIALIZED") || kind.is_word("ALIAS") => Readable::ByName,
-        _ => Readable::Always,
+    let kind: DefaultKind = match clauses.first() {
+        Some(Token::Word(keyword)) => keyword.parse().unwrap_or_default(),
+        _ => DefaultKind::None,
     };
-    let stored = readable != Readable::Never && !clauses.first().is_some_and(|kind| kind.is_word("ALIAS"));
     // A dictionary computes an attribute with EXPRESSION, and does not read it.
-    let stored = stored && !clauses.iter().any(|clause| clause.is_word("EXPRESSION"));
+    let stored = kind.is_stored() && !clauses.iter().any(|clause| clause.is_word("EXPRESSION"));
     let values = Type::parse(&render(data_type));
-    Some(Column { name: name.clone(), data_type: fingerprint(data_type), stored, readable, values })
+    Some(Column {
+        name: name.clone(),
+        data_type: fingerprint(data_type),
+        stored,
+        readable: kind.readable(),
+        values,
+    })
 }

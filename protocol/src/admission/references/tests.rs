@@ -7,6 +7,7 @@ use crate::admission::checks::{
 };
 use crate::observation::failure::ReadFailure;
 use crate::record::CheckOutcome::{self, Failed, NotRun, Passed, Running, Warned};
+use crate::sql::table::column::DefaultKind;
 use crate::types::code::ErrorCode;
 use crate::types::server_error::NETWORK_ERROR;
 use std::collections::BTreeMap;
@@ -206,7 +207,7 @@ fn no_scan_starts_unless_every_replica_shows_the_same_whole_parent() {
         (changed(|it| it.replicas[1].1.keeper_path = "/b".into()), Failed, "is not replicated"),
         (changed(|it| it.replicas[1].1.version = "older".into()), NotRun, "do not have the same parts yet"),
         (answer(|it| it.rows_in_parts = 11), NotRun, "a row policy hides rows of db.customers"),
-        (answer(|it| it.table.columns[0].default_kind = "ALIAS".into()), Failed, "is not stored"),
+        (answer(|it| it.table.columns[0].kind = DefaultKind::Alias), Failed, "is not stored"),
     ] {
         let bed = Bed::child().with("customers", parent);
         bed.gives(result, words);

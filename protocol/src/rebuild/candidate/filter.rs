@@ -90,7 +90,7 @@ pub(crate) fn unsteady(condition: &str, today: &str) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rebuild::table::column::Column;
+    use crate::sql::table::column::Column;
 
     // proves: Y-18
     #[test]

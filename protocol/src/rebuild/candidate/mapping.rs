@@ -1,11 +1,11 @@
 //! Decides where each column of the new table gets its value, and rewrites expressions over one table for the other (Y-1).
 
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::{bare, bind, objection, reads};
 use crate::rebuild::table::side::Side;
 use crate::sql::data_type::type_holds;
 use crate::sql::lexer::quote_dollar_names;
 use crate::sql::quoting::{identifier, literal};
+use crate::sql::table::column::{Column, DefaultKind};
 use crate::sql::values;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -189,7 +189,7 @@ impl Mapping {
     pub(crate) fn check_materialized(&self) -> Result<(), Finding> {
         let is_computed = |column: &&Column| self.inserted(&column.name).is_some_and(Inserted::is_computed);
         let copied = self.inserted.iter().filter(|it| matches!(it.source, Source::Namesake { .. }));
-        for Inserted { column, .. } in copied.filter(|it| it.column.kind == "MATERIALIZED") {
+        for Inserted { column, .. } in copied.filter(|it| it.column.kind == DefaultKind::Materialized) {
             let Some(input) = self.new.inputs(&column.default).into_iter().find(is_computed) else {
                 continue;
             };

@@ -60,7 +60,7 @@ fn files(data_type: &str) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rebuild::table::column::Column;
+    use crate::sql::table::column::Column;
 
     // proves: Y-2
     #[test]

@@ -5,11 +5,11 @@ use crate::observation::rebuild::Both;
 use crate::rebuild::candidate::mapping::{Inserted, Mapping};
 use crate::rebuild::candidate::redesign::ttl::expires_sooner;
 use crate::rebuild::table::aggregates::{adds_up, is_state, named_by, over_rows, plain};
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::bare;
 use crate::rebuild::table::side::{Expiry, Family, Side};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::sql::values::{canonical, has_floats};
 use std::num::NonZeroU16;
 

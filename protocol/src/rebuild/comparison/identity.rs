@@ -6,12 +6,12 @@
 use super::shared_rows;
 use crate::observation::rebuild::Both;
 use crate::rebuild::candidate::mapping::Mapping;
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::narrow_sum::NarrowSum;
 use crate::rebuild::table::side::{Family, Side};
 use crate::sql::data_type::type_holds;
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;

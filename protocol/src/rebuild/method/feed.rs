@@ -1,11 +1,11 @@
 //! What a backfill knows about one materialized view. The folder `backfill/` derives it from the view's query (Y-12).
 
 use crate::rebuild::comparison::criteria::Aggregate;
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::narrow_sum::NarrowSum;
 use crate::rebuild::table::query::Query;
 use crate::rebuild::table::side::Expiry;
 use crate::sql::parse::TableName;
+use crate::sql::table::column::Column;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One materialized view of a backfill: how the rows of its source table become rows of the new table.

@@ -1,7 +1,7 @@
 //! Helpers for the names of ClickHouse aggregate functions, and for the column types that name one.
 
-use super::column::Column;
 use crate::sql::data_type::Type;
+use crate::sql::table::column::Column;
 use std::collections::BTreeSet;
 
 /// Combinators that do not change how partial results are combined: those of `sumIf` add up like those of `sum`. All names here are in

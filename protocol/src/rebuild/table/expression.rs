@@ -1,8 +1,8 @@
 //! What the text of a SQL expression shows: the columns that it reads, and whether it reads anything else.
 
-use super::column::Column;
 use crate::sql::parse::{Token, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::sql::walk::{called, functions, name, split_list};
 use std::collections::BTreeSet;
 

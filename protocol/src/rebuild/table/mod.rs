@@ -3,7 +3,6 @@
 
 pub(crate) mod aggregates;
 pub(crate) mod block_numbers;
-pub mod column;
 pub(crate) mod expression;
 pub mod narrow_sum;
 pub(crate) mod query;

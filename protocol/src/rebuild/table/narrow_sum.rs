@@ -1,8 +1,8 @@
 //! Finds the columns whose sums can overflow in a merge, because their type has 32 bits or fewer.
 
-use super::column::Column;
 use super::side::Side;
 use crate::sql::data_type::Type;
+use crate::sql::table::column::Column;
 
 pub(crate) const NARROW_INTEGERS: [&str; 6] = ["UInt8", "UInt16", "UInt32", "Int8", "Int16", "Int32"];
 

@@ -1,7 +1,6 @@
 //! Parses the definition of the old or the new table into what a rebuild needs: its engine, keys, columns and TTLs (Y-1, Y-5).
 
 use super::aggregates::{named_by, plain};
-use super::column::Column;
 use super::expression::{bare, names, reads};
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::Table;
@@ -11,6 +10,7 @@ use crate::sql::marks::settings;
 use crate::sql::parse::{TableName, Token, render, table_elements, tokenize};
 use crate::sql::quoting::identifier;
 use crate::sql::shape::Shape;
+use crate::sql::table::column::Column;
 use crate::sql::table::key;
 use crate::sql::table::ttl::{self, Ttl};
 use crate::sql::walk::{parenthesised, split_list};

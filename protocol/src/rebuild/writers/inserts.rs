@@ -4,11 +4,11 @@ use super::query_log::Writer;
 use crate::admission::activity::after_destination;
 use crate::observation::rebuild::Table;
 use crate::rebuild::candidate::mapping::{Mapping, Source};
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::side::Side;
 use crate::sql::data_type::{Type, type_holds};
 use crate::sql::parse::{Token, tokenize};
+use crate::sql::table::column::Column;
 use crate::sql::walk::{split_list, split_parenthesised};
 
 /// The input formats that name their columns, apart from the `…WithNames` ones. Any other format is assumed to give its values by
@@ -223,6 +223,7 @@ fn has_same_bytes(old: &str, new: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sql::table::column::DefaultKind;
 
     // proves: Y-9
     #[test]
@@ -230,7 +231,7 @@ mod tests {
         let side = |names: &str| {
             let column = |name: char| Column {
                 name: name.into(),
-                kind: if name.is_uppercase() { "MATERIALIZED" } else { "" }.into(),
+                kind: if name.is_uppercase() { DefaultKind::Materialized } else { DefaultKind::None },
                 ..Column::default()
             };
             Side { columns: names.chars().map(column).collect(), ..Side::default() }

@@ -6,8 +6,8 @@ use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::candidate::mapping::{Inserted, Source};
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::method::sharding::Sharding;
-use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::sql::data_type::Type;
+use publication_protocol::sql::table::column::Column;
 use publication_protocol::sql::values::canonical;
 
 /// Of a row of the target, as the candidate would store it. Defaults are left out, because they may differ each time.

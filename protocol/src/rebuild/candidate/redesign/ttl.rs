@@ -1,9 +1,9 @@
 //! Checks whether the new table's TTL can delete a row that the old table would keep (Y-16).
 
 use crate::rebuild::candidate::mapping::{Inserted, Mapping};
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::side::{Expiry, Side};
 use crate::sql::lexer::{Token, tokenize};
+use crate::sql::table::column::Column;
 
 const DAY: u64 = 86_400;
 /// The shortest and the longest length of each interval, in seconds.

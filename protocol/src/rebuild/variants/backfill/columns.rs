@@ -2,12 +2,12 @@
 
 use super::select::Select;
 use crate::rebuild::candidate::mapping::{Inserted, Mapping};
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::{names, reads};
 use crate::rebuild::table::side::Side;
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::parse::{Token, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::sql::varying::is_clock;
 use crate::sql::walk::{called, functions, inside, name};
 

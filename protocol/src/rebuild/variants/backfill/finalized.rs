@@ -8,11 +8,11 @@ use crate::rebuild::method::Method;
 use crate::rebuild::method::feed::Split;
 use crate::rebuild::method::history::Measure;
 use crate::rebuild::table::aggregates::{is_state, named_by, over_rows};
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::bare;
 use crate::rebuild::table::side::{Family, Side};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::{identifier, literal};
+use crate::sql::table::column::Column;
 use crate::sql::values::canonical;
 
 /// How far two computations of the same value may differ, in parts per million: for Float32, Float64 and estimates such as `uniq`.

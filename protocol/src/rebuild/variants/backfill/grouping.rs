@@ -4,10 +4,10 @@
 use super::select::{Select, outside_of_subqueries};
 use crate::rebuild::method::feed::Split;
 use crate::rebuild::table::aggregates::{adds_up, is_aggregate, is_state, named_by, plain};
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::{bare, reads};
 use crate::rebuild::table::side::{Family, Side};
 use crate::sql::parse::{Token, render};
+use crate::sql::table::column::Column;
 use crate::sql::walk::{called, find, inside, name, outer, split_list};
 use std::collections::BTreeSet;
 

@@ -9,11 +9,11 @@ use crate::rebuild::method::Method;
 use crate::rebuild::method::feed::Split;
 use crate::rebuild::method::history::{Difference, History, Measure};
 use crate::rebuild::table::aggregates::{adds_up, is_state, named_by, over_rows, plain};
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::{bare, reads};
 use crate::rebuild::table::side::{Expiry, Family};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use std::collections::BTreeSet;
 
 impl History {

@@ -7,11 +7,11 @@ use crate::rebuild::candidate::mapping::Mapping;
 use crate::rebuild::comparison::criteria::Aggregate;
 use crate::rebuild::method::feed::Merged;
 use crate::rebuild::table::aggregates::plain;
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::side::{Family, Side};
 use crate::sql::parse::{Token, render, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::sql::walk::{called, find, name, parenthesised, split_list, split_parenthesised};
 
 /// The aggregate functions that give the same result however often they see a value.

@@ -3,11 +3,11 @@
 use super::source::Reading;
 use crate::rebuild::method::feed::Feed;
 use crate::rebuild::table::aggregates::plain;
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::side::Side;
 use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::sql::walk::{called, functions};
 
 pub(super) const STAMPS: &str = "now() or the like gives the time of the backfill to";

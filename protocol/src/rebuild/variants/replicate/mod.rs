@@ -17,10 +17,10 @@ use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::Copies;
 use crate::rebuild::method::input::Input;
 use crate::rebuild::space::storage::Storage;
-use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::bare;
 use crate::rebuild::table::side::{Family, Side};
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
