@@ -2,14 +2,19 @@
 
 use super::Result;
 use super::rules::pair::Pair;
-use super::rules::table::{Column, Listed, Storage, Table, inner_names};
+use super::rules::table::{Column, Table};
 use super::side::Side;
 use crate::author::Error::Refused;
 use crate::author::{Cluster, Server, Site};
 use crate::loader::Backlog;
 use crate::wait::Wait;
+use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::column;
+use publication_protocol::sql::table::listed::ListedTable;
+use publication_protocol::sql::table::view::inner_names;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
@@ -44,8 +49,12 @@ impl<'a> Located<'a> {
             let cluster = site.cluster(&name.database, preferred.as_deref()).await?;
             let listed = listed(&cluster, &name.database, std::slice::from_ref(&name.table)).await?;
             let Some(first) = listed.values().flatten().next() else { return Ok(None) };
-            match first.leads_to() {
-                Some(next) => (name, preferred) = next,
+            let is_distributed = first.engine.is_distributed();
+            match first.destination().filter(|_| is_distributed || first.is_materialized_view()) {
+                Some(next) => {
+                    (name, preferred) =
+                        (next, Engine::parse(&first.engine_full).text(0).filter(|_| is_distributed))
+                }
                 None => return Ok(Some(Self { site, held: held(&cluster, &name, listed).await?, cluster })),
             }
         }
@@ -77,15 +86,12 @@ impl<'a> Located<'a> {
     pub(super) async fn whole(&self) -> Result<Side<'a>> {
         let (table, shown) = (self.table(), self.table().shown());
         let own = self.own()?;
-        match table.storage {
-            Storage::Queue => {
-                return Err(Refused(format!("{shown} is a queue, and a read would take its messages away")));
-            }
-            Storage::Keeper | Storage::Elsewhere => return Ok(self.side(&[own], false)),
-            Storage::MergeTree | Storage::OtherEngine if self.site.reach.is_local => {
-                return Ok(self.side(&[own], false));
-            }
-            Storage::MergeTree | Storage::OtherEngine => {}
+        if table.class.is_queue() {
+            return Err(Refused(format!("{shown} is a queue, and a read would take its messages away")));
+        }
+        if !table.class.may_store_rows() || table.class == EngineClass::KeeperMap || self.site.reach.is_local
+        {
+            return Ok(self.side(&[own], false));
         }
         let is_replicated = self.held.iter().all(|it| it.table.is_replicated);
         let has_replica = |shard: u32| is_replicated && self.held.iter().any(|it| it.server.shard == shard);
@@ -112,7 +118,7 @@ impl<'a> Located<'a> {
     /// Pairs the first replica of each shard with each of the others. A side is only an address if that server lacks the table.
     pub(super) async fn replicas(&self) -> Result<Vec<Pair<std::result::Result<Side<'a>, String>>>> {
         let shown = self.table().shown();
-        if !self.table().storage.has_rows() {
+        if !self.table().class.may_store_rows() {
             return Err(Refused(format!("{shown} stores no rows. Name a table that does")));
         }
         self.cluster.check_is_whole()?;
@@ -244,12 +250,20 @@ fn among(database: &str, column: &str, names: &[String]) -> String {
     format!("database = {} AND {column} IN ({names})", literal(database))
 }
 
-async fn listed(cluster: &Cluster, database: &str, names: &[String]) -> Result<BTreeMap<u64, Vec<Listed>>> {
-    let fields = Listed::FIELDS;
+async fn listed(
+    cluster: &Cluster,
+    database: &str,
+    names: &[String],
+) -> Result<BTreeMap<u64, Vec<ListedTable>>> {
+    let fields = ListedTable::FIELDS;
     cluster.ask(&format!("SELECT {fields} FROM system.tables WHERE {}", among(database, "name", names))).await
 }
 
-async fn held(cluster: &Cluster, name: &TableName, mut all: BTreeMap<u64, Vec<Listed>>) -> Result<Vec<Held>> {
+async fn held(
+    cluster: &Cluster,
+    name: &TableName,
+    mut all: BTreeMap<u64, Vec<ListedTable>>,
+) -> Result<Vec<Held>> {
     let shown = format!("{}.{}", name.database, name.table);
     let views = all.values().flatten().filter(|it| it.is_materialized_view());
     let inner = Vec::from_iter(views.flat_map(|view| inner_names(&view.name, &view.uuid)));
@@ -262,9 +276,11 @@ async fn held(cluster: &Cluster, name: &TableName, mut all: BTreeMap<u64, Vec<Li
             "your login may not see the inner table of {shown}. Grant SELECT on the whole database"
         )));
     }
-    let fields = "name, type AS data_type, position, default_kind, default_expression";
-    let select =
-        format!("SELECT {fields} FROM system.columns WHERE {}", among(&name.database, "table", &stored_as));
+    let fields = column::Column::FIELDS;
+    let select = format!(
+        "SELECT {fields}, position FROM system.columns WHERE {}",
+        among(&name.database, "table", &stored_as)
+    );
     let mut columns = cluster.ask::<Column>(&select).await?;
     let mut held = Vec::new();
     for server in &cluster.servers {

@@ -5,12 +5,13 @@ use super::candidate::execute_on_holders;
 use super::definition::PLAIN_COLUMNS;
 use super::design::expression;
 use super::evolution::wider;
+use super::reads::listed;
 use super::target::{Column, columns, groups, replicas};
 use crate::author::{Error, Result, Session};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::has_name;
 use publication_protocol::sql::quoting::{identifier, literal};
-use serde::Deserialize;
+use publication_protocol::sql::table::listed::ListedTable;
 
 pub(super) struct Distributed {
     pub name: String,
@@ -50,14 +51,14 @@ impl Reversal {
         for Distributed { name, .. } in over(session, live).await? {
             let (mut before, mut if_restored, mut if_refused) = (Vec::new(), Vec::new(), Vec::new());
             let shown = columns(session, &live.database, &name).await?;
-            for own in shown.iter().filter(|own| own.default_kind.is_empty()) {
+            for own in shown.iter().filter(|own| !own.has_default()) {
                 match (find(&live.columns, own), find(&kept, own)) {
                     (Some(_), None) => {
                         before.push(format!("DROP COLUMN IF EXISTS {}", identifier(&own.name)));
                         if_refused.push(add(own));
                     }
-                    (Some(now), Some(then)) if now.r#type != then.r#type => {
-                        if wider(&own.r#type, &then.r#type, true).as_ref() == Some(&then.r#type) {
+                    (Some(now), Some(then)) if now.data_type != then.data_type => {
+                        if wider(&own.data_type, &then.data_type, true).as_ref() == Some(&then.data_type) {
                             before.push(modify(then));
                             if_refused.push(modify(own));
                         } else {
@@ -67,7 +68,7 @@ impl Reversal {
                     _ => {}
                 }
             }
-            let returning = kept.iter().filter(|it| it.default_kind.is_empty() && !live.has_column(&it.name));
+            let returning = kept.iter().filter(|it| !it.has_default() && !live.has_column(&it.name));
             if_restored.extend(returning.map(add));
             all.before.extend(Adjustment::alter(live, name.clone(), &before));
             all.if_restored.extend(Adjustment::alter(live, name.clone(), &if_restored));
@@ -95,16 +96,8 @@ fn default_name(target: &Target) -> String {
 
 /// Ordered by name.
 pub(super) async fn over(session: &Session, target: &Target) -> Result<Vec<Distributed>> {
-    #[derive(Deserialize)]
-    struct Row {
-        name: String,
-        engine_full: String,
-    }
-    let sql = format!(
-        "SELECT name, engine_full FROM system.tables WHERE database = {} AND engine = 'Distributed' ORDER BY name",
-        literal(&target.database)
-    );
-    let over_target = |Row { name, engine_full }| {
+    let condition = format!("database = {} AND engine = 'Distributed'", literal(&target.database));
+    let over_target = |ListedTable { name, engine_full, .. }| {
         let engine = Engine::parse(&engine_full);
         // A macro, such as {cluster}, stands for the cluster that the table is published on.
         let cluster =
@@ -115,7 +108,7 @@ pub(super) async fn over(session: &Session, target: &Target) -> Result<Vec<Distr
             key: engine.arguments.get(3).cloned(),
         })
     };
-    Ok(session.rows(&sql, &[]).await?.into_iter().filter_map(over_target).collect())
+    Ok(listed(session, &condition).await?.into_iter().filter_map(over_target).collect())
 }
 
 /// For a target without a Distributed table that has a sharding key.
@@ -150,7 +143,7 @@ impl Adjustment {
                 Some(format!(
                     "MODIFY COLUMN {} {}",
                     identifier(&old.name),
-                    wider(&old.r#type, &new.r#type, true)?
+                    wider(&old.data_type, &new.data_type, true)?
                 ))
             });
             all.extend(Self::alter(target, name, &commands.collect::<Vec<_>>()));
@@ -165,11 +158,7 @@ impl Adjustment {
             let own = columns(session, &target.database, &name).await?;
             // `--evolve` adds plain columns at the end. Any other that the table lacks was left out on purpose.
             let last = target.columns.iter().rposition(|it| own.iter().any(|own| own.name == it.name));
-            let new = target
-                .columns
-                .iter()
-                .skip(last.map_or(0, |at| at + 1))
-                .filter(|it| it.default_kind.is_empty());
+            let new = target.columns.iter().skip(last.map_or(0, |at| at + 1)).filter(|it| !it.has_default());
             let commands = new.map(|column| format!("ADD COLUMN IF NOT EXISTS {}", column.declaration()));
             all.extend(Self::alter(target, name, &commands.collect::<Vec<_>>()));
         }

@@ -11,6 +11,7 @@ use publication_protocol::admission::activity::{
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::class::EngineClass;
 
 /// Database and table.
 type Name = (String, String);
@@ -46,10 +47,10 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<ReplicaAct
     }
     let (mut may_hold, mut has_views, mut has_kafka, mut buffers) = (false, false, false, Vec::new());
     for (database, table, engine, clause, is_hidden) in stack.rows::<(_, _, String, _, u8)>()? {
-        may_hold |= matches!(engine.as_str(), "Buffer" | "Distributed");
+        may_hold |= engine.is_buffer() || engine.is_distributed();
         has_views |= engine.is_view();
-        has_kafka |= engine == "Kafka";
-        if !matches!(engine.as_str(), "Kafka" | "LiveView" | "WindowView") {
+        has_kafka |= engine.class() == EngineClass::Kafka;
+        if !matches!(engine.class(), EngineClass::Kafka | EngineClass::LiveView | EngineClass::WindowView) {
             let name = TableName { database, table };
             buffers.extend(engine.is_buffer().then(|| name.clone()));
             its.hidden.extend((is_hidden != 0).then(|| name.clone()));

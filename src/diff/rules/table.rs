@@ -1,73 +1,20 @@
 //! What a comparison needs to know of one table: how its engine merges rows, its keys, its columns and its TTLs.
 
 use super::states::State;
-use super::text::{elements, has_outer, is_nondeterministic, reads, rewritten, split};
+use super::text::{is_nondeterministic, reads, rewritten};
 use publication_protocol::sql::aliases;
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{from_first_bracket, outer_parts, split_arguments, unquoted};
+use publication_protocol::sql::outer::{has_outer, split};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
-use publication_protocol::sql::refreshable::Refreshable;
+use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::column;
+use publication_protocol::sql::table::key::elements;
+use publication_protocol::sql::table::listed::ListedTable;
 use serde::Deserialize;
-
-/// A SELECT takes the messages out of a table with one of these engines.
-const QUEUES: [&str; 7] = ["Kafka", "RabbitMQ", "NATS", "Pulsar", "S3Queue", "AzureQueue", "FileLog"];
-/// These engines keep no rows on their server. Any other one may, also if it is newer than this list.
-const WITHOUT_ROWS: &str = "View MaterializedView LiveView Dictionary Null Merge Buffer Alias Loop Distributed Remote RemoteSecure \
-    Proxy StorageProxy GenerateRandom FuzzJSON FuzzQuery Obfuscate Executable ExecutablePool URL S3 GCS OSS COSN HDFS Hive Azure \
-    AzureBlobStorage Iceberg IcebergS3 IcebergAzure IcebergHDFS DeltaLake DeltaLakeS3 DeltaLakeAzure Hudi Paimon PaimonS3 PaimonAzure \
-    PaimonHDFS MySQL PostgreSQL MaterializedPostgreSQL ExternalDistributed MongoDB Redis ODBC JDBC MSSQL Oracle BigQuery Elasticsearch \
-    YTsaurus ArrowFlight";
-
-/// The names of the engines that read another system begin with one of these.
-const OTHER_SYSTEMS: [&str; 14] = [
-    "MySQL",
-    "PostgreSQL",
-    "MongoDB",
-    "Redis",
-    "ODBC",
-    "JDBC",
-    "URL",
-    "S3",
-    "GCS",
-    "Azure",
-    "HDFS",
-    "Iceberg",
-    "DeltaLake",
-    "Hudi",
-];
-
-/// Where the rows of a table with some engine are.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Storage {
-    MergeTree,
-    /// Each server stores rows, or may, with another engine than a MergeTree.
-    OtherEngine,
-    /// All servers read the same rows from Keeper.
-    Keeper,
-    Queue,
-    /// The table stores no rows. It is a view, or reads other tables or another system.
-    Elsewhere,
-}
-
-impl Storage {
-    pub(crate) fn of(engine: &str) -> Self {
-        match engine {
-            _ if engine.is_merge_tree() => Self::MergeTree,
-            _ if QUEUES.contains(&engine) => Self::Queue,
-            "KeeperMap" => Self::Keeper,
-            _ if engine.starts_with("System") || WITHOUT_ROWS.split(' ').any(|it| it == engine) => {
-                Self::Elsewhere
-            }
-            _ => Self::OtherEngine,
-        }
-    }
-
-    pub(crate) fn has_rows(self) -> bool {
-        !matches!(self, Self::Queue | Self::Elsewhere)
-    }
-}
+use std::ops::Deref;
 
 /// What FINAL does with the rows of one sorting key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,72 +31,25 @@ pub(in crate::diff) enum Merging {
     },
 }
 
-/// A row of `system.tables`.
-#[derive(Debug, Clone, Default, Deserialize, PartialEq, Eq)]
-pub(crate) struct Listed {
-    pub name: String,
-    pub uuid: String,
-    pub engine: String,
-    pub engine_full: String,
-    pub create_table_query: String,
-    pub as_select: String,
-    pub sorting_key: String,
-    pub partition_key: String,
-}
-
-impl Listed {
-    pub(crate) const FIELDS: &str =
-        "name, uuid, engine, engine_full, create_table_query, as_select, sorting_key, partition_key";
-
-    /// Gives the table that has the rows of a Distributed table or of a materialized view with TO, and the cluster of the former.
-    pub(crate) fn leads_to(&self) -> Option<(TableName, Option<String>)> {
-        if self.engine.is_distributed() {
-            let engine = Engine::parse(&self.engine_full);
-            return Some((TableName { database: engine.text(1)?, table: engine.text(2)? }, engine.text(0)));
-        }
-        let create = &self.create_table_query;
-        let words = Vec::from_iter(
-            outer_parts(create).into_iter().map(|it| &create[it]).take_while(|it| *it != "AS"),
-        );
-        let to = words.windows(4).find(|it| self.is_materialized_view() && it[0] == "TO" && it[2] == ".")?;
-        Some((TableName { database: unquoted(to[1]), table: unquoted(to[3]) }, None))
-    }
-
-    pub(crate) fn is_materialized_view(&self) -> bool {
-        self.engine.is_materialized_view()
-    }
-
-    pub(crate) fn refreshable(&self) -> Option<Refreshable> {
-        self.is_materialized_view().then(|| Refreshable::of(&self.create_table_query))?
-    }
-
-    /// Gives the table of this database whose rows each refresh of this view replaces. Without TO, that is the view itself.
-    pub(crate) fn replaced_table(&self, database: &str) -> Option<String> {
-        match self.refreshable().filter(|it| !it.appends)?.to {
-            Some(to) => (to.database == database).then_some(to.table),
-            None => Some(self.name.clone()),
-        }
-    }
-}
-
-/// Gives the names that the inner table of a materialized view without TO can have.
-pub(crate) fn inner_names(view: &str, uuid: &str) -> [String; 2] {
-    [format!(".inner_id.{uuid}"), format!(".inner.{view}")]
-}
-
 #[derive(Debug, Clone, Default, Deserialize, PartialEq, Eq)]
 pub(in crate::diff) struct Column {
-    pub name: String,
-    pub data_type: String,
+    #[serde(flatten)]
+    listed: column::Column,
     pub position: u64,
-    default_kind: String,
-    default_expression: String,
     /// It is the type of an aggregate state's result.
     #[serde(skip)]
     pub result_type: Option<String>,
     /// The value depends on the time of the read, because of a TTL or of a default that some part does not store.
     #[serde(skip)]
     pub depends_on_time: bool,
+}
+
+impl Deref for Column {
+    type Target = column::Column;
+
+    fn deref(&self) -> &column::Column {
+        &self.listed
+    }
 }
 
 impl Column {
@@ -162,23 +62,15 @@ impl Column {
         State::of(&Type::parse(&self.data_type)).map_or_else(|| value.to_owned(), |it| it.result(value))
     }
 
-    pub(super) fn is_stored(&self) -> bool {
-        self.is_readable() && self.default_kind != "ALIAS"
-    }
-
-    pub(super) fn is_readable(&self) -> bool {
-        self.default_kind != "EPHEMERAL"
-    }
-
     /// Whether a part that lacks this column gives another value in each read.
     pub(in crate::diff) fn has_changing_default(&self) -> bool {
-        self.is_readable() && is_nondeterministic(&self.default_expression)
+        !self.is_ephemeral() && is_nondeterministic(&self.default)
     }
 }
 
 /// A TTL that deletes rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Expiry {
+pub(super) struct Expiry {
     pub at: String,
     pub condition: Option<String>,
 }
@@ -187,10 +79,8 @@ pub(crate) struct Expiry {
 pub(in crate::diff) struct Table {
     /// It is the name under which the table is read. For an inner table, that is its view's.
     pub name: TableName,
-    pub storage: Storage,
+    pub class: EngineClass,
     pub is_replicated: bool,
-    /// It may show the rows of local tables, as a view does, and so only those of one shard.
-    pub may_read_local_tables: bool,
     pub merging: Merging,
     /// It is a plain MergeTree, whose rows no merge changes.
     pub is_plain: bool,
@@ -211,7 +101,7 @@ pub(in crate::diff) struct Table {
 impl Table {
     pub(in crate::diff) fn of(
         name: TableName,
-        listed: &Listed,
+        listed: &ListedTable,
         mut columns: Vec<Column>,
         zone: &str,
     ) -> Result<Self, String> {
@@ -252,10 +142,8 @@ impl Table {
         };
         Ok(Self {
             name,
-            storage: Storage::of(&listed.engine),
+            class: listed.engine.class(),
             is_replicated: listed.engine.is_merge_tree() && family != listed.engine,
-            may_read_local_tables: Storage::of(&listed.engine) == Storage::Elsewhere
-                && !OTHER_SYSTEMS.iter().any(|it| listed.engine.starts_with(it)),
             merging,
             is_plain: family == "MergeTree",
             version_of_deletes: (family == "ReplacingMergeTree" && engine.own_arguments().len() == 2)
@@ -274,12 +162,17 @@ impl Table {
         format!("{}.{}", self.name.database, self.name.table)
     }
 
+    /// Whether it may show the rows of local tables, as a view does, and so only those of one shard.
+    pub(in crate::diff) fn may_read_local_tables(&self) -> bool {
+        !self.class.may_store_rows() && !self.class.is_queue() && self.class != EngineClass::External
+    }
+
     pub(in crate::diff) fn is_final(&self) -> bool {
         self.merging != Merging::Nothing
     }
 
     pub(super) fn column(&self, name: &str) -> Option<&Column> {
-        self.columns.iter().find(|it| it.name == name && it.is_readable())
+        self.columns.iter().find(|it| it.name == name && !it.is_ephemeral())
     }
 
     /// Gives the columns that these expressions read.
@@ -321,8 +214,8 @@ impl Table {
     }
 }
 
-/// Gives the rules of a TTL that delete.
-pub(crate) fn deleting(ttl: &str) -> Vec<Expiry> {
+/// Gives the rules of a TTL that delete. `diff` is the second opinion on a rebuild and an import, so it does not use their parser.
+fn deleting(ttl: &str) -> Vec<Expiry> {
     let rules = split(ttl, |word| word == ",").into_iter();
     let rules = rules.filter(|rule| !rule.is_empty() && !has_outer(rule, &["TO", "RECOMPRESS"]));
     let parsed = rules.map(|rule| {
@@ -345,19 +238,21 @@ pub(super) mod tests {
         engine: &str,
         [sorting_key, partition_key]: [&str; 2],
     ) -> Table {
-        let listed = Listed {
+        let listed = ListedTable {
             name: "t".to_owned(),
-            uuid: String::new(),
             engine: Engine::parse(engine).name,
             engine_full: engine.to_owned(),
             create_table_query: "CREATE TABLE d.t ()".to_owned(),
-            as_select: String::new(),
             sorting_key: sorting_key.to_owned(),
             partition_key: partition_key.to_owned(),
+            ..ListedTable::default()
         };
         let column = |(name, data_type): &(&str, &str)| Column {
-            name: (*name).to_owned(),
-            data_type: (*data_type).to_owned(),
+            listed: column::Column::new(
+                (*name).to_owned(),
+                (*data_type).to_owned(),
+                column::DefaultKind::None,
+            ),
             ..Column::default()
         };
         Table::of(TableName::default(), &listed, columns.iter().map(column).collect(), "UTC").unwrap()

@@ -1,19 +1,19 @@
 //! A table, view or dictionary of a database: what an import does with it, and which others it needs.
 
-use super::mention::{CLUSTER_FUNCTIONS, clusters, mentions, tables_read};
-use crate::diff::{Listed, Storage, has_outer, inner_names, split};
+use super::mention::{CLUSTER_FUNCTIONS, clusters, mentions};
 use publication_protocol::sql::engine::{Engine, EngineName};
 use publication_protocol::sql::lexer::{Token, outer_parts, spanned};
+use publication_protocol::sql::outer::{has_outer, split};
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::table::class::EngineClass;
+use publication_protocol::sql::table::listed::ListedTable;
+use publication_protocol::sql::table::ttl::Ttl;
+use publication_protocol::sql::table::view::{inner_names, tables_read};
 use publication_protocol::sql::walk::parenthesised;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
-/// These engines store nothing, and reach only tables of a cluster.
-const PASSIVE: [&str; 7] =
-    ["View", "MaterializedView", "Null", "Merge", "Buffer", "Dictionary", "Distributed"];
-const LOGS: [&str; 3] = ["Log", "TinyLog", "StripeLog"];
 /// These table functions reach nothing outside of the server.
 const LOCAL_FUNCTIONS: [&str; 14] = [
     "numbers",
@@ -35,9 +35,10 @@ const HIDDEN: &str = "'[HIDDEN]'";
 
 /// A row of `system.tables`.
 #[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
 pub(in crate::import) struct Object {
     #[serde(flatten)]
-    pub listed: Listed,
+    pub listed: ListedTable,
     pub primary_key: String,
     pub sampling_key: String,
     pub storage_policy: String,
@@ -58,9 +59,9 @@ pub(in crate::import) struct Object {
 }
 
 impl Deref for Object {
-    type Target = Listed;
+    type Target = ListedTable;
 
-    fn deref(&self) -> &Listed {
+    fn deref(&self) -> &ListedTable {
         &self.listed
     }
 }
@@ -100,7 +101,8 @@ impl Object {
             Some("DICTIONARY") => "Dictionary",
             _ => words.windows(3).find(|it| it[..2] == ["ENGINE", "="]).map_or("", |it| it[2]),
         };
-        let listed = Listed { name, engine: engine.to_owned(), create_table_query, ..Listed::default() };
+        let listed =
+            ListedTable { name, engine: engine.to_owned(), create_table_query, ..ListedTable::default() };
         Self { listed, is_detached: true, ..Self::default() }
     }
 
@@ -109,16 +111,21 @@ impl Object {
         let store = self.store(all);
         let is_replaced = self.refreshable().is_some_and(|it| !it.appends);
         let lacks_inner_table = self.has_inner_table() && store.name == self.name;
-        match Storage::of(&store.engine) {
-            Storage::Queue => Kind::Active("it would start to consume its queue"),
-            _ if !is_replaced && (store.is_merge_tree() || store.is_log()) => Kind::Copied,
-            storage if !is_replaced && (storage.has_rows() || lacks_inner_table) => Kind::Stored,
+        match store.engine.class() {
+            class if class.is_queue() => Kind::Active("it would start to consume its queue"),
+            EngineClass::MergeTree | EngineClass::Log if !is_replaced => Kind::Copied,
+            class if !is_replaced && (class.may_store_rows() || lacks_inner_table) => Kind::Stored,
             _ => self.obstacle(surroundings).map_or(Kind::Passive, Kind::Active),
         }
     }
 
     /// Says why this view, dictionary or table without rows is never created.
     pub(super) fn obstacle(&self, surroundings: &Surroundings) -> Option<&'static str> {
+        use EngineClass::{Buffer, Dictionary, Distributed, MaterializedView, Merge, Null, View};
+        let stays_inside = matches!(
+            self.engine.class(),
+            View | MaterializedView | Null | Merge | Buffer | Dictionary | Distributed
+        );
         let tokens = self.tokens();
         let is_outside = |call: &[Token]| match call {
             [Token::Word(name), Token::Symbol('('), first] if CLUSTER_FUNCTIONS.contains(&name.as_str()) => {
@@ -138,7 +145,7 @@ impl Object {
             Some("its definition has a secret, which the source hides")
         } else if self.is_detached {
             Some("it is detached on the source")
-        } else if !PASSIVE.contains(&self.engine.as_str())
+        } else if !stays_inside
             || spans_other_cluster
             || tokens.windows(3).any(is_outside)
             || self.reads_outside(&tokens)
@@ -150,7 +157,7 @@ impl Object {
     }
 
     pub(in crate::import) fn has_inner_table(&self) -> bool {
-        self.is_materialized_view() && self.leads_to().is_none()
+        self.is_materialized_view() && self.destination().is_none()
     }
 
     /// Gives the inner table of a view without TO, and any other object itself. `all` is its database on the same server.
@@ -164,7 +171,7 @@ impl Object {
 
     /// Whether `diff` compares it with the rest of its database, which is `all`.
     pub(in crate::import) fn is_compared(&self, all: &[Self]) -> bool {
-        !self.is_internal() && !self.is_detached && Storage::of(&self.store(all).engine).has_rows()
+        !self.is_internal() && !self.is_detached && self.store(all).engine.class().may_store_rows()
     }
 
     /// A refresh fills a temporary inner table.
@@ -181,12 +188,12 @@ impl Object {
     }
 
     pub(in crate::import) fn is_log(&self) -> bool {
-        LOGS.contains(&self.engine.as_str())
+        self.engine.class() == EngineClass::Log
     }
 
     /// Gives the tables that a view reads or writes, in any database.
     pub(in crate::import) fn tables_used(&self) -> Vec<TableName> {
-        let written = self.leads_to().filter(|_| self.is_materialized_view()).map(|(name, _)| name);
+        let written = self.destination().filter(|_| self.is_materialized_view());
         tables_read(&self.as_select).into_iter().chain(written).collect()
     }
 
@@ -209,7 +216,7 @@ impl Object {
     }
 
     pub(in crate::import) fn is_merge_tree(&self) -> bool {
-        Storage::of(&self.engine) == Storage::MergeTree
+        self.engine.is_merge_tree()
     }
 
     pub(in crate::import) fn parsed_engine(&self) -> Engine {
@@ -243,7 +250,7 @@ impl Object {
 
     /// Whether its TTL aggregates rows, so that two copies differ until both have merged.
     pub(in crate::import) fn has_grouping_ttl(&self) -> bool {
-        has_outer(&self.engine_full, &["GROUP"])
+        Ttl::all_in(&self.create_table_query).iter().any(Ttl::groups)
     }
 
     /// Whether it has its keys as arguments of the engine, as in `MergeTree(day, id, 8192)`.
@@ -285,12 +292,12 @@ pub(super) mod tests {
     use super::*;
 
     pub(in crate::import::rules) fn object(name: &str, engine_full: &str, create: &str) -> Object {
-        let listed = Listed {
+        let listed = ListedTable {
             name: name.to_owned(),
             engine: Engine::parse(engine_full).name,
             engine_full: engine_full.to_owned(),
             create_table_query: create.to_owned(),
-            ..Listed::default()
+            ..ListedTable::default()
         };
         Object { listed, ..Object::default() }
     }

@@ -16,6 +16,8 @@ use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
 use crate::sql::refreshable::Refreshable;
+use crate::sql::table::class::EngineClass;
+use crate::sql::table::view::source;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RETIRED_INFIX};
@@ -199,15 +201,16 @@ fn stale(staleness: Staleness, said: &str, rollup: &str) -> Finding {
 
 /// The kind of a definition with this engine, and what it is called. Forwarding tables matter only if they would break.
 fn kind_of(engine: &str) -> Option<(Option<DependentKind>, &'static str)> {
-    Some(match engine {
-        "Dictionary" => (Some(DependentKind::Dictionary), "dictionary"),
-        "MaterializedView" => (Some(DependentKind::MaterializedView), "materialized view"),
+    Some(match engine.class() {
+        EngineClass::Dictionary => (Some(DependentKind::Dictionary), "dictionary"),
+        EngineClass::MaterializedView => (Some(DependentKind::MaterializedView), "materialized view"),
         _ if engine.is_view() => (Some(DependentKind::View), "view"),
-        POLICY => (Some(DependentKind::RowPolicy), "row policy"),
-        "Distributed" => (None, "Distributed table"),
-        "Buffer" => (None, "Buffer table"),
-        "Merge" => (None, "Merge table"),
-        "Proxy" | "StorageProxy" | "TableProxy" => (None, "table"),
+        _ if engine == POLICY => (Some(DependentKind::RowPolicy), "row policy"),
+        EngineClass::Distributed => (None, "Distributed table"),
+        EngineClass::Buffer => (None, "Buffer table"),
+        EngineClass::Merge => (None, "Merge table"),
+        EngineClass::Proxy => (None, "table"),
+        EngineClass::Unknown if engine == "TableProxy" => (None, "table"),
         _ => return None,
     })
 }
@@ -327,7 +330,8 @@ fn of_definition(
     found
 }
 
-/// Why a view that reads the target would no longer agree with it. A refreshable one catches up by itself (N-10).
+/// Why a view that reads the target would no longer agree with it. A refreshable one catches up by itself, and no
+/// change of a table that it only joins has ever run it (N-10).
 fn staleness(
     target: &TableName,
     view: &Usage<'_>,
@@ -335,7 +339,8 @@ fn staleness(
     effects: &Effects,
 ) -> Option<Staleness> {
     let is_fired = view.of.engine.is_materialized_view() && Refreshable::of(&view.of.create_query).is_none();
-    if !is_fired || effects.keeps_the_rows {
+    let only_joins_it = source(&view.of.create_query).is_some_and(|source| source != *target);
+    if !is_fired || only_joins_it || effects.keeps_the_rows {
         return None;
     }
     let replaced = |name: &TableName, partitions| {

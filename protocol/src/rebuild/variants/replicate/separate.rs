@@ -3,24 +3,10 @@
 use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
 use crate::sql::refreshable::Refreshable;
+use crate::sql::table::class::EngineClass;
+use crate::sql::table::view::inner_names;
 use crate::types::identity::is_beside_target;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// These engines store rows on their own server, and have no replicated form.
-const UNREPLICABLE: [&str; 12] = [
-    "DeltaLakeLocal",
-    "EmbeddedRocksDB",
-    "File",
-    "IcebergLocal",
-    "Join",
-    "Log",
-    "Memory",
-    "PaimonLocal",
-    "SQLite",
-    "Set",
-    "StripeLog",
-    "TinyLog",
-];
 
 /// A table, a view or a dictionary on one server.
 #[derive(Debug, Clone, serde::Deserialize)]
@@ -101,7 +87,8 @@ impl Listed {
 
 /// Whether a table of this engine stores its rows on its own server only.
 pub(super) fn is_local(engine: &str) -> bool {
-    is_plain(engine) || UNREPLICABLE.contains(&engine)
+    use EngineClass::{File, Join, Local, Log, Set};
+    is_plain(engine) || matches!(engine.class(), Log | Local | File | Join | Set)
 }
 
 fn is_plain(engine: &str) -> bool {
@@ -112,7 +99,7 @@ fn is_plain(engine: &str) -> bool {
 pub fn among(listed: &[Listed]) -> Vec<Separate> {
     let (mut views_of_inner, mut refreshed) = (BTreeMap::new(), BTreeSet::new());
     for view in listed.iter().filter(|it| it.engine.is_materialized_view()) {
-        for table in [format!(".inner_id.{}", view.uuid), format!(".inner.{}", view.name)] {
+        for table in inner_names(&view.name, &view.uuid) {
             views_of_inner.insert(TableName { database: view.database.clone(), table }, view.table_name());
         }
         let replacing = Refreshable::of(&view.create_view).filter(|it| !it.appends);
