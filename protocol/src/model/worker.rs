@@ -206,7 +206,7 @@ fn pending(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
         CallData::ReadRecord => read_stored(steps, at, busy),
         CallData::Replicas { .. } => replicas(steps, at, busy),
         CallData::Activity | CallData::LastWrites(_) | CallData::OldTable(_) => {
-            writes::read_steps(steps, at, call)
+            writes::read_steps(steps, at, call);
         }
         CallData::Scan(_) => {
             steps.fair(Label("scans the queue: worker", at, 0), |e, s| read_on(e, s, at, call));
