@@ -53,7 +53,7 @@ impl<'a> Located<'a> {
             match first.destination().filter(|_| is_distributed || first.is_materialized_view()) {
                 Some(next) => {
                     (name, preferred) =
-                        (next, Engine::parse(&first.engine_full).text(0).filter(|_| is_distributed))
+                        (next, Engine::parse(&first.engine_full).text(0).filter(|_| is_distributed));
                 }
                 None => return Ok(Some(Self { site, held: held(&cluster, &name, listed).await?, cluster })),
             }
