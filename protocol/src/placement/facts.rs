@@ -49,7 +49,7 @@ pub struct ReplicaCopies {
 }
 
 impl ReplicaCopies {
-    pub(super) fn shard(&self) -> Option<u32> {
+    pub fn shard(&self) -> Option<u32> {
         self.view.iter().find(|row| row.is_local).map(|row| row.shard)
     }
 

@@ -90,17 +90,8 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
     // A Replicated database creates its own tables.
     let is_atomic = |database: &String| all.get(database).is_some_and(|engine| engine.starts_with("Atomic"));
     let tables: BTreeSet<_> = servers.iter().flat_map(|server| &server.tables).collect();
-    // The operator copies a candidate that waits for a new server. On a new shard, any other would look like a finished load.
-    let is_candidate = |(database, table): &(String, String)| {
-        let mut targets =
-            [CANDIDATE_INFIX, PARTITION_INFIX].into_iter().filter_map(|infix| table.split_once(infix));
-        targets.any(|(target, _)| tables.contains(&(database.clone(), target.to_owned())))
-    };
-    let missing = tables.iter().copied().filter(|table| {
-        is_published(&table.0)
-            && is_atomic(&table.0)
-            && !is_candidate(table)
-            && servers.iter().any(|it| !it.tables.contains(table))
+    let missing = tables.into_iter().filter(|table| {
+        is_published(&table.0) && is_atomic(&table.0) && servers.iter().any(|it| !it.tables.contains(table))
     });
     let missing = missing.cloned().map(|(database, table)| TableName { database, table });
     add_tables(&mut script, connection, missing.collect()).await?;
@@ -161,7 +152,16 @@ async fn add_tables(
         let label = |server: &ServerUuid| labels.get(server).map_or("", String::as_str);
         let copies = found.replicas.iter().filter_map(|its| its.tables.get(&name.table)?.fact.identity());
         let copies = Vec::from_iter(copies);
+        let holders =
+            |table: &str| Vec::from_iter(found.replicas.iter().filter(|its| its.tables.contains_key(table)));
+        let mut targets =
+            [CANDIDATE_INFIX, PARTITION_INFIX].into_iter().filter_map(|infix| name.table.split_once(infix));
+        let is_candidate = targets.any(|(target, _)| !holders(target).is_empty());
         for (to, remedy) in lacking(name, &found) {
+            // Replication fills a candidate within its shard. On a new shard it would look like a finished load.
+            if is_candidate && holders(&name.table).iter().all(|its| its.shard() != to.shard()) {
+                continue;
+            }
             let mut own = to.tables.values().filter_map(|it| it.fact.identity());
             let remedy = match remedy {
                 _ if own.any(|own| copies.iter().any(|it| it.uuid == own.uuid)) => {
