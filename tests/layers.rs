@@ -289,7 +289,7 @@ fn controllers_import_only_earlier_ones() {
 #[test]
 fn files_of_the_command_line_import_only_earlier_ones() {
     let helpers = "failure called help printed colour output interrupt exit confirm text proxy shared login access target remains named clusters installer \
-                   offenders password grant_statement request_grants workload rules words risks wording remote_plan display submit completion_args";
+                   offenders password grant_statement request_grants workload rules words risks remote_plan display submit completion_args";
     let commands = "run explain plan inspect adjudicate repair receipt grants doctor init placement publish diff import history rebuild \
                     approve status tables prune certify";
     // `completion` reads the other commands from the parser.

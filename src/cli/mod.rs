@@ -60,7 +60,6 @@ mod submit;
 mod tables;
 mod target;
 mod text;
-mod wording;
 pub mod words;
 mod workload;
 

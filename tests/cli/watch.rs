@@ -39,8 +39,10 @@ fn printed() -> String {
 #[test]
 fn running_checks_do_not_look_like_an_error() {
     let (code, message) = ("CHECKS_RUNNING".to_owned(), "1 of 2 have finished".to_owned());
-    let checking =
-        View { error: Some(ErrorView { code, message, remedy: Some("Wait.".to_owned()) }), ..view("unseen") };
+    let checking = View {
+        error: Some(ErrorView { code, message, remedy: Some("Wait.".to_owned()), rule: None }),
+        ..view("unseen")
+    };
     for text in [screen::table(&checking), line(Duration::ZERO, None, &checking).unwrap()] {
         assert!(text.to_lowercase().contains("running the checks"), "{text}");
         assert!(!text.contains("CHECKS_RUNNING") && !text.contains("Wait."), "{text}");

@@ -36,7 +36,7 @@ impl FindingCause {
             Self::CheckUserUnreadable => "Ask the platform team for read access to the checkUser's Secret.",
             Self::AwaitsCopy => "See the TableRebuild for the progress of its copy.",
             Self::AwaitsPause => "See the TableRebuild for when it will pause the writers.",
-            Self::PauseTooShort => "Raise maxPauseSeconds, or switch when fewer rows arrive.",
+            Self::PauseTooShort => "Raise maxPauseSeconds (--max-pause), or switch when fewer rows arrive.",
         }
     }
 }

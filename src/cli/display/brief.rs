@@ -11,7 +11,6 @@ use crate::cli::failure::Failure;
 use crate::cli::output::{CLEAR_LINE, for_people, put};
 use crate::cli::printed::shell_word;
 use crate::cli::target::split;
-use crate::cli::wording::with_options;
 use crate::planner::screen::is_partial;
 use crate::presentation::audit::{AuditView, change_rows};
 use crate::presentation::text::{columns, screen};
@@ -156,13 +155,7 @@ fn has_sent_nothing(table: &ClusterPublication) -> bool {
 }
 
 fn trouble(view: &View) -> String {
-    let mut view = view.clone();
-    // Before the text is wrapped, which could part the words of a phrase.
-    if let Some(error) = &mut view.error {
-        (error.message, error.remedy) =
-            (with_options(&error.message), error.remedy.as_deref().map(with_options));
-    }
-    error_part(&view) + &stuck_part(&view)
+    error_part(view) + &stuck_part(view)
 }
 
 fn refusal<K: Followed>(object: &K, explained: &str) -> String {

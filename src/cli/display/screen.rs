@@ -3,7 +3,6 @@
 use super::view::{ConditionView, View};
 use crate::api::{ConditionType, Outcome, ReplicaStatus, StatementStatus};
 use crate::cli::named;
-use crate::cli::wording::without_rule;
 use crate::presentation::text::{columns, wrapped};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::types::code::ErrorCode;
@@ -44,11 +43,11 @@ pub(super) fn is_checking(view: &View) -> bool {
 pub(super) fn error_part(view: &View) -> String {
     let Some(error) = &view.error else { return String::new() };
     if is_checking(view) {
-        return format!("Running the checks\n{}", wrapped("  ", without_rule(&error.message), WIDTH));
+        return format!("Running the checks\n{}", wrapped("  ", error.text(), WIDTH));
     }
     let message = match late_writes(view) {
         Some(ready) => ready.message.split("; ").map(|part| format!("  {part}\n")).collect(),
-        None => wrapped("  ", without_rule(&error.message), WIDTH),
+        None => wrapped("  ", error.text(), WIDTH),
     };
     let mut out = format!("{}\n{message}", error.code);
     if let Some(remedy) = &error.remedy {

@@ -76,6 +76,17 @@ pub struct ErrorView {
     /// Of its own, or from the code's page; none for a code of a newer operator.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
+    /// The rule whose id ends the message.
+    #[serde(skip)]
+    pub rule: Option<String>,
+}
+
+impl ErrorView {
+    /// The message without the id of its rule, which `-o json` still shows.
+    pub(super) fn text(&self) -> &str {
+        let bare = self.rule.as_ref().and_then(|rule| self.message.strip_suffix(&format!(" ({rule})")));
+        bare.unwrap_or(&self.message)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -138,6 +149,7 @@ impl View {
                 remedy: error.remedy.or_else(|| find(&error.code).map(remedy)),
                 code: error.code,
                 message: error.message,
+                rule: error.rule,
             }),
             conditions: conditions.collect(),
             started: start_time,

@@ -8,12 +8,10 @@ use crate::cli::clusters::admits;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::Submission;
-use crate::cli::wording::with_options;
 use crate::cluster_access::{labels, no_cluster};
 use crate::loader::Target;
 use kube::api::ListParams;
 use kube::{Api, Client};
-use publication_protocol::types::finding::Finding;
 
 /// The servers that the operator publishes on.
 struct Platform {
@@ -85,8 +83,8 @@ async fn check(place: &Place<'_>) -> Result<Option<Platform>, Stop> {
     {
         Ok(Some(cluster)) => cluster,
         Ok(None) => {
-            let Finding { message, remedy, .. } = no_cluster(home, &place.cluster.name);
-            return Err(Stop::Refused(with_options(&format!("{message}. {}", remedy.unwrap_or_default()))));
+            let remedy = no_cluster(home, &place.cluster.name).remedy.unwrap_or_default();
+            return Err(Stop::Refused(format!("--cluster: {shown} does not exist. {remedy}")));
         }
         Err(kube::Error::Api(status)) if status.code == 403 => return Ok(None),
         Err(error) => return Err(error.into()),

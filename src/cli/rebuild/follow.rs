@@ -11,7 +11,6 @@ use crate::cli::failure::Stop;
 use crate::cli::output::{Format, note, tell};
 use crate::cli::publish::{Line, draw};
 use crate::cli::target::{Table, has_ended};
-use crate::cli::wording::with_options;
 use crate::cluster_access::rebuild::candidate;
 use crate::kubernetes::result::is_restored;
 use crate::presentation::text::screen;
@@ -41,7 +40,7 @@ pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> R
         () = subject.kube.interrupted_or_late(subject.args.timeout) => {}
     }
     let status = current(&object).cloned().unwrap_or_default();
-    let text = with_options(&report(&object));
+    let text = report(&object);
     if subject.args.output == Format::Table {
         tell(&(), Format::Table, |()| screen(&text))?;
     } else {
@@ -225,7 +224,7 @@ async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), S
             if status.outcome.is_some() || is_suspended(status) || awaits_switch(status) {
                 return Ok(());
             }
-            let (step, figures) = (with_options(&step(object, status)), figures::line(status));
+            let (step, figures) = (step(object, status), figures::line(status));
             if line.is_some() {
                 draw("");
             }
@@ -295,9 +294,9 @@ pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let whole = in_lines(status.error_details.as_deref().unwrap_or(message).trim_end_matches(&code));
     let (first, items) = whole.split_at(whole.find('\n').unwrap_or(whole.len()));
     // A risk says more than the code that it shares with other faults.
-    let more = String::from_iter(
-        error.risks.iter().map(|risk| format!("\nMore: publication-operator explain {risk}")),
-    );
+    let more = String::from_iter(error.risks.iter().map(|risk| {
+        format!("\nTo take that risk, pass --accept {risk}. More: publication-operator explain {risk}")
+    }));
     let code = if more.is_empty() { &code } else { "" };
     format!("{first}{code}{items}{remedy}{more}")
 }

@@ -9,7 +9,6 @@ use crate::cli::confirm;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::{check_no_secret, labelled};
-use crate::cli::wording::with_options;
 use crate::cluster_access::rebuild::flow;
 use crate::wait::Wait;
 use kube::ResourceExt;
@@ -208,7 +207,7 @@ async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRe
                 let copies = String::from_iter(status.copies.iter().map(|copy| format!("\nCopy on {copy}")));
                 return Err(Stop::Refused(format!(
                     "{}{copies}{writers}\nNothing was rebuilt.",
-                    with_options(&problem(status))
+                    problem(status)
                 )));
             }
             Some(status) if wait.times_out(PATIENCE.1).await => {

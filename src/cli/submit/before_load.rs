@@ -8,7 +8,6 @@ use crate::cli::display::view::View;
 use crate::cli::failure::{Failure, Stop};
 use crate::cli::output::{Format, note, tell};
 use crate::cli::remote_plan::{Unanswered, ask};
-use crate::cli::wording::with_options;
 use crate::environment::kube_now;
 use crate::kubernetes::conditions::Conditions;
 use crate::loader::Adjustment;
@@ -83,7 +82,7 @@ impl Submission<'_> {
                 self.print_blocked(manifest, first)?;
                 return Err(Stop::Refused(format!(
                     "the operator would block this publication, so the live table and {tables} are unchanged:\n  {}",
-                    Vec::from_iter(blocks.into_iter().map(|it| with_options(&it.message))).join("\n  ")
+                    Vec::from_iter(blocks.into_iter().map(|it| it.message)).join("\n  ")
                 )));
             }
             // The operator asks for an approval only when the Distributed tables fit, so the ALTER cannot wait for it.
@@ -154,7 +153,7 @@ pub(super) fn listed(findings: &[ReportedFinding]) -> String {
     let one = |ReportedFinding { level, code, message, remedy, .. }: &ReportedFinding| {
         let code = code.as_ref().map(|code| format!(" {code}")).unwrap_or_default();
         let remedy = remedy.as_ref().map(|remedy| format!("      -> {remedy}\n")).unwrap_or_default();
-        with_options(&format!("  {}{code}\n      {message}\n{remedy}", level.word()))
+        format!("  {}{code}\n      {message}\n{remedy}", level.word())
     };
     findings.iter().map(one).collect()
 }

@@ -172,7 +172,7 @@ async fn errors(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
     let user = User::administrator(s).await?;
     s.merge_tree("events", "id UInt64", "", "ORDER BY id").await?;
-    let remedy = "pass --accept LostHistory if you mean that\nMore: publication-operator explain LostHistory";
+    let remedy = "pass --accept LostHistory. More: publication-operator explain LostHistory";
     user.run("rebuild {db}.events --where id>1 -y", 1, remedy).await?;
     let remedy = "--cluster: PublicationCluster {db}/main does not exist. Name a Kubernetes object";
     user.run("publish {db}.events --query SELECT(1)id --cluster main", 1, remedy).await?;

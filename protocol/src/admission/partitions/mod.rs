@@ -33,8 +33,7 @@ const SAME_STRUCTURE: &str = "Create the candidate with CREATE TABLE … AS the 
 const COPYABLE: &str = "Publish the whole table once with {uuid} in its Keeper path, or with a disk from the server's configuration. Only with targetWrites: Allow and retain.seconds: 0 do partitions need no such table.";
 const LIST_OR_DROP: &str = "Add these ids to partitions, or drop these partitions from the candidate.";
 const COMPARE_IDS: &str = "Compare with SELECT DISTINCT _partition_id FROM the table. To empty a partition, list it in emptyPartitions too.";
-const EMPTY_SHARD: &str =
-    "Load this shard. If the partition is meant to be empty there, set rows.allowEmptyShards.";
+const EMPTY_SHARD: &str = "Load this shard. If the partition is meant to be empty there, set rows.allowEmptyShards (--allow-empty-shards).";
 
 /// What a publication asks for. The default is the whole table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]

@@ -195,7 +195,7 @@ fn stale(staleness: Staleness, said: &str, rollup: &str) -> Finding {
             COVER_PARTITIONS,
         ),
     };
-    let message = format!("{said}, and {why}; add {risk} to spec.accept");
+    let message = format!("{said}, and {why}; add {risk} to spec.accept (--accept {risk})");
     Rule::N10.blocks(code, message).remedied(remedy).unless_accepted(risk)
 }
 

@@ -16,7 +16,7 @@ use std::pin::pin;
 /// The first closing waits this long for an idle workload, and each further one as much longer.
 const PATIENCE_MS: u64 = 300;
 const POLL_MS_MAX: u64 = 200;
-const TAKE_IT_OUT: &str = "Run long queries outside the workload, or raise maxPauseSeconds. If a busy Distributed table keeps it from draining, turn off its writer's distributed_foreground_insert.";
+const TAKE_IT_OUT: &str = "Run long queries outside the workload, or raise maxPauseSeconds (--max-pause). If a busy Distributed table keeps it from draining, turn off its writer's distributed_foreground_insert.";
 
 /// The workload on all servers.
 pub(super) struct Closing<'a, P> {

@@ -95,7 +95,7 @@ pub(super) async fn time_the_drain(run: &Run<'_, impl Statements>, background: &
     let too_long = if background.consumers.is_empty() {
         "waiting for a long insert into the target"
     } else {
-        "an insert or the cycle of a Kafka consumer lasts longer than a pause may; if that lasts, raise maxPauseSeconds above the flush interval"
+        "an insert or the cycle of a Kafka consumer lasts longer than a pause may; if that lasts, raise maxPauseSeconds (--max-pause) above the flush interval"
     };
     let drained = within(run.port, run.request.max_pause_ms, drain(run, background)).await;
     drained.ok_or_else(|| waits(Rule::Y4, too_long))??;

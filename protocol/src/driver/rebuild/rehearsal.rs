@@ -19,7 +19,7 @@ use crate::types::finding::Finding;
 use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 
-pub(super) const SLOW_SCAN: &str = "scanning the keys of new rows; if that lasts, raise maxPauseSeconds, or add UncheckedKeys to spec.accept";
+pub(super) const SLOW_SCAN: &str = "scanning the keys of new rows; if that lasts, raise maxPauseSeconds (--max-pause), or add UncheckedKeys to spec.accept";
 
 /// How long each step has taken.
 #[derive(Debug, Clone, Copy, Default)]
@@ -47,7 +47,7 @@ impl Rehearsal {
             format!("the switch needs a pause of {seconds} s, mostly for {SLOW_SCAN}")
         } else {
             format!(
-                "the switch needs a pause of {seconds} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds"
+                "the switch needs a pause of {seconds} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds (--max-pause)"
             )
         };
         Err(waits(Rule::Y4, message)

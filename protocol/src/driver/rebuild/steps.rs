@@ -219,13 +219,13 @@ impl Steps {
         if run.record.attempts.pauses >= ATTEMPTS_MAX {
             let last = self.backoff.as_ref().map_or("the operator restarted", |it| &it.why.message);
             return blocks(format!(
-                "{ATTEMPTS_MAX} pauses ended without a switch, the last because {last}; change maxPauseSeconds to try again"
+                "{ATTEMPTS_MAX} pauses ended without a switch, the last because {last}; change maxPauseSeconds (--max-pause) to try again"
             ));
         }
         let needed_ms = 2 * self.copy.pace.estimate_ms(self.copy.tail_bytes);
         if needed_ms > run.request.max_pause_ms {
             return blocks(format!(
-                "the rows that merge with new inserts are copied during the pause, which needs about {} s; raise maxPauseSeconds, or stop their writers",
+                "the rows that merge with new inserts are copied during the pause, which needs about {} s; raise maxPauseSeconds (--max-pause), or stop their writers",
                 needed_ms.div_ceil(1_000)
             ));
         }

@@ -87,19 +87,19 @@ impl Comparison {
         let message = format!("backfill: {}", Vec::from_iter(risks.iter().map(clause)).join("; "));
         let remedy = match (risks.contains(&Risk::LostHistory), risks.contains(&Risk::RecomputedValues)) {
             (true, false) if self.reach == Reach::Denied => {
-                "If the source was rebalanced, run what `grants --rebalance` prints and start again, so that moved keys are found. Otherwise list these partitions in spec.backfill.keepPartitions, or add LostHistory to spec.accept."
+                "If the source was rebalanced, run what `grants --rebalance` prints and start again, so that moved keys are found. Otherwise list these partitions in spec.backfill.keepPartitions (--keep-partitions), or add LostHistory to spec.accept."
             }
             (true, true) if self.reach == Reach::Denied => {
-                "If the source was rebalanced, run what `grants --rebalance` prints and start again. Otherwise list these partitions in spec.backfill.keepPartitions, or add LostHistory and RecomputedValues to spec.accept."
+                "If the source was rebalanced, run what `grants --rebalance` prints and start again. Otherwise list these partitions in spec.backfill.keepPartitions (--keep-partitions), or add LostHistory and RecomputedValues to spec.accept."
             }
             (true, false) => {
-                "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add LostHistory to spec.accept."
+                "To keep their present rows, list them in spec.backfill.keepPartitions (--keep-partitions). If the views are right, add LostHistory to spec.accept."
             }
             (true, true) => {
-                "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add LostHistory and RecomputedValues to spec.accept."
+                "To keep their present rows, list them in spec.backfill.keepPartitions (--keep-partitions). If the views are right, add LostHistory and RecomputedValues to spec.accept."
             }
             (false, _) => {
-                "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add RecomputedValues to spec.accept. That also undoes corrections that were made by hand."
+                "To keep their present rows, list them in spec.backfill.keepPartitions (--keep-partitions). If the views are right, add RecomputedValues to spec.accept. That also undoes corrections that were made by hand."
             }
         };
         let refusal = Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(remedy);

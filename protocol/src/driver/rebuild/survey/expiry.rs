@@ -55,7 +55,7 @@ impl KeptRows {
             return Ok(());
         }
         let to_drop_them = if is_filtered {
-            "drop them with spec.where or with MATERIALIZE TTL on the target"
+            "drop them with spec.where (--where) or with MATERIALIZE TTL on the target"
         } else {
             "add LostHistory to spec.accept"
         };

@@ -45,7 +45,7 @@ use select::Select;
 use source::Reading;
 use std::collections::BTreeSet;
 
-const ALSO_UNGUARDED: &str = "With LostHistory, nothing checks for history that only the target has. List such partitions in spec.backfill.keepPartitions.";
+const ALSO_UNGUARDED: &str = "With LostHistory, nothing checks for history that only the target has. List such partitions in spec.backfill.keepPartitions (--keep-partitions).";
 const REGROUPED: &str = "the backfill groups larger batches than your inserts, so the table gets fewer rows; aggregate them again when you read";
 
 impl Feed {
@@ -335,7 +335,7 @@ impl Backfill<'_> {
         stamped.retain(|name| self.replaced.contains(name));
         if !stamped.is_empty() {
             let why = format!(
-                "the table has rows whose values would change, because {} {}; list the partitions that have rows in spec.backfill.keepPartitions",
+                "the table has rows whose values would change, because {} {}; list the partitions that have rows in spec.backfill.keepPartitions (--keep-partitions)",
                 values::STAMPS,
                 stamped.join(", ")
             );

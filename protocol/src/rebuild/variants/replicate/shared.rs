@@ -28,7 +28,7 @@ pub const RUN_ROWS: u64 = 1_024;
 const EQUAL_PERCENT: u64 = 90;
 /// Copies that have no key in common any more show nothing of a shared past.
 pub(crate) const DELETED_ROWS: &str = "a row that was deleted or dropped on one copy comes back if another copy still has it, such as a restored backup";
-const UNINDEXED: &str = "the sorting key does not find a row on another copy, so the check of new rows reads every copy; if that is too slow for the pause, raise maxPauseSeconds, or stop the writers for the switch";
+const UNINDEXED: &str = "the sorting key does not find a row on another copy, so the check of new rows reads every copy; if that is too slow for the pause, raise maxPauseSeconds (--max-pause), or stop the writers for the switch";
 
 /// A query that takes a sample of every copy, and looks for its rows on the others.
 #[derive(Debug, Clone, PartialEq, Eq)]

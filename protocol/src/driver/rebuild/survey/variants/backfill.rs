@@ -133,7 +133,7 @@ pub(super) async fn extend(
     backfill.extend(method, &views);
     refusals.extend(backfill.refusals);
     if !request.accepted.contains(&Risk::RecomputedValues) && was_edited(scene, kept).await? {
-        let message = "backfill: the table has had an UPDATE or a DELETE, which the rows from its views would undo; list the partitions that have rows in spec.backfill.keepPartitions, or add RecomputedValues to spec.accept and repeat the statement afterwards";
+        let message = "backfill: the table has had an UPDATE or a DELETE, which the rows from its views would undo; list the partitions that have rows in spec.backfill.keepPartitions (--keep-partitions), or add RecomputedValues to spec.accept and repeat the statement afterwards";
         refusals.push(
             Rule::Y12.blocks(ErrorCode::TargetInvalid, message).unless_accepted(Risk::RecomputedValues),
         );
