@@ -331,6 +331,7 @@ async fn after_the_load(s: &mut Stage) -> Result<()> {
     // The sharding key now puts some of the loaded rows on the new shard.
     s.env.cluster.create_distributed(&s.database, "orders_all", "orders", "id").await?;
     let by_key = ["--candidate", "orders__pub_5", "--rows", "5", "--distribute-by", "orders_all"];
+    let by_key = [&by_key[..], &["--accept", "OverlappingLoads"]].concat();
     desk.run(s, &by_key, 4, "distributeBy: 2 of 5 rows").await?;
     has_generation(s, 4, &[&[0, 1]]).await?;
 

@@ -93,7 +93,8 @@ async fn compare(s: &Stage, manifest: Value, steps: &[&str]) -> Result<Value> {
 fn undoing(earlier: &Publication, operation: &Value, infix: &str) -> Value {
     let mut rollback = earlier.clone().candidate(&format!("orders__{infix}_back"));
     rollback.name.push_str("-back");
-    rollback.with(json!({"restore": {"operationId": operation}})).manifest()
+    // What it kept by default would expire with the next publication.
+    rollback.with(json!({"restore": {"operationId": operation}})).with(retain(3600)).manifest()
 }
 
 const TWIN: &str = "retain retain retain";
