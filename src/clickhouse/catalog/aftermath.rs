@@ -5,7 +5,7 @@
 use crate::clickhouse::rows::{DefinitionRow, rows};
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::connection::Connection;
-use crate::clickhouse::transport::{Answer, Endpoint};
+use crate::clickhouse::transport::{Answer, Endpoint, settings};
 use crate::clickhouse::{catalog::preflight::definition, sql::aftermath as sql};
 use futures::future::join_all;
 use futures::join;
@@ -147,7 +147,11 @@ async fn reload(
             Need::Nothing => continue,
             Need::Wait => (Severity::Wait, "it is still loading".to_owned()),
             Need::Reload => {
-                match connection.one_shot(endpoint, &statement, Vec::new(), RELOAD_WAIT, None).await.0.answer
+                match connection
+                    .one_shot(endpoint, &statement, settings::plain_statement(), RELOAD_WAIT, None)
+                    .await
+                    .0
+                    .answer
                 {
                     Answer::Done { .. } => continue,
                     Answer::Exception(error) if error.code == ACCESS_DENIED => {

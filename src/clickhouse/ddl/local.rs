@@ -81,7 +81,9 @@ pub(in crate::clickhouse) async fn flush_logs(
     logs: &str,
 ) -> LocalOutcome {
     let flush = |statement: Sql| async move {
-        outcome(&connection.one_shot(endpoint, &statement, Vec::new(), FLUSH_WAIT, None).await.0)
+        outcome(
+            &connection.one_shot(endpoint, &statement, settings::plain_statement(), FLUSH_WAIT, None).await.0,
+        )
     };
     match flush(logged::flush(logs)).await {
         // 24.8 cannot flush a single log, and a server refuses one that it does not write.

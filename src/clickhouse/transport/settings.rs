@@ -133,7 +133,11 @@ pub(in crate::clickhouse) fn distributed(token: &CorrelationToken, wait: Duratio
 
 /// `SYSTEM SYNC REPLICA` waits for as long as `receive_timeout` says.
 pub(in crate::clickhouse) fn sync(wait: Duration) -> Settings {
-    vec![("receive_timeout", seconds(wait))]
+    [("receive_timeout", seconds(wait))].into_iter().chain(plain_statement()).collect()
+}
+
+pub(in crate::clickhouse) fn plain_statement() -> Settings {
+    pinned(PLAIN_STATEMENT).collect()
 }
 
 pub(in crate::clickhouse) fn awaited(wait: Duration) -> Settings {
