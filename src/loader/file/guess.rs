@@ -158,7 +158,9 @@ impl Guess {
         match own.forms.into_keys().next() {
             Some(Form::Number | Form::Code) => has_digit(name) && has(&[Form::Number, Form::Code]),
             Some(form @ (Form::Bool | Form::Moment)) => has(&[form]),
-            _ => false,
+            Some(Form::Missing) => self.is_typed(),
+            // An empty field or a dash stands for a missing value too.
+            _ => self.is_typed() && ["", "-", r"\N"].contains(&name),
         }
     }
 

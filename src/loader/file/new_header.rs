@@ -116,7 +116,12 @@ fn check(above: &[Sampled], header: &Sampled, below: &[Sampled], file: &File) ->
     if let Some(later) = columns.iter().filter_map(Guess::end_of_leading_text).max() {
         return Err(either(line, later));
     }
-    if let Some(at) = columns.iter().zip(&header.fields).position(|(column, name)| column.could_hold(name)) {
+    let is_a_value = |(at, (column, name)): (usize, (&Guess, &String))| {
+        // pandas writes its index without a name.
+        let is_unnamed = name.is_empty() && (at == 0 || file.ignored.contains(name));
+        !is_unnamed && (column.could_hold(name) || (column.is_typed() && file.nulls.contains(name)))
+    };
+    if let Some(at) = columns.iter().zip(&header.fields).enumerate().position(is_a_value) {
         let or_above = if first < line {
             format!(". If line {first} does, pass --skip-lines {}", first - 1)
         } else {

@@ -53,6 +53,7 @@ async fn printed_grants(s: &mut Stage) -> Result<()> {
     let printed = s.env.cluster.sql(1, "SHOW GRANTS FOR printed").await?;
     // The tests show that users who lack these optional rights keep working.
     let printed = printed.replace(" SYSTEM RELOAD DICTIONARY,", "").replace(" SHOW COLUMNS,", "");
+    let printed = printed.replace("GRANT TABLE ENGINE ON ReplicatedMergeTree TO printed\n", "");
     let used = s.env.cluster.sql(1, &format!("SHOW GRANTS FOR {PUBLISHER}")).await?;
     expect("grants", &used, &printed.replace("TO printed", &format!("TO {PUBLISHER}")))
 }

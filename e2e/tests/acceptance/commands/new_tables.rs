@@ -67,6 +67,9 @@ async fn without_a_header(s: &mut Stage) -> Result<()> {
         "oak;14 Mar 2026\nash;15 Mar 2026\n",
         "oak,1,1,\nash,2,2,x\n",
         "Bonn,053\nJena,077\n",
+        "Berlin,n/a\nLyon,10.5\nRome,11.5\n",
+        "Berlin,-\nLyon,10.5\nRome,11.5\n",
+        "A-1,Berlin,\nA-2,Lyon,10.5\nA-3,Rome,11.5\n",
     ] {
         files.refuses(content, "line 1 is not a header").await?;
     }
