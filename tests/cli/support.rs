@@ -319,7 +319,7 @@ pub fn status_of(name: &str) -> ClusterPublication {
         "unseen" => Value::Null,
         "waiting" => json!({
             "startTime": at,
-            "error": {"code": "AUTHORITY_CONFLICT",
+            "error": {"code": "AUTHORITY_CONFLICT", "rule": "C-8",
                 "message": "the target's Keeper record is held by shop/orders-20261129 (operation 0123456789ab, IN_PROGRESS) (C-8)"},
             "conditions": [condition("SlotAcquired", "False", "Waiting", "the target's Keeper record is held by shop/orders-20261129")],
         }),
@@ -353,7 +353,7 @@ pub fn status_of(name: &str) -> ClusterPublication {
             "replicasCommitted": "1/2", "publication": {"entry": "query-0000000007", "result": "TerminalFailure"},
             "replicas": [replica(1, "Committed", json!("TerminalSuccess"), none(), none()),
                 replica(2, "Pending", json!("TerminalFailure"), json!(57), none())],
-            "error": {"code": "PARTIAL_TERMINAL",
+            "error": {"code": "PARTIAL_TERMINAL", "rule": "F",
                 "message": "only some replicas serve the new table; ch-1.ch:9000 (replica 1) Committed (code 0), ch-2.ch:9000 (replica 2) Pending (code 57); code 57 is TABLE_ALREADY_EXISTS (F)"},
             "conditions": [condition("ReplicasCommitted", "False", "PartialTerminal", "ch-1.ch:9000 (replica 1) Committed, ch-2.ch:9000 (replica 2) Pending"),
                 condition("Stalled", "True", "PartialTerminal", "")],

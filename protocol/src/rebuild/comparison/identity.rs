@@ -76,7 +76,7 @@ impl Scan {
         server: &str,
         listing: Option<String>,
     ) -> Finding {
-        let accept = "add Deduplication to spec.accept";
+        let accept = "add Deduplication to spec.accept (--accept Deduplication)";
         let listing = listing.map(|query| format!(". This lists the keys: {query}")).unwrap_or_default();
         let why = match self {
             Self::Shared { key, .. } => return shared_rows::found_by_the_scan(!key.is_empty(), &listing),
@@ -111,7 +111,7 @@ impl Scan {
             ),
             Self::Hidden { .. } => format!("the new is_deleted column would hide rows that the target shows; if that is meant, {accept}"),
             Self::Split { .. } if !mapping.new.merges_rows() => {
-                "a sorting key has rows in several partitions, and a MergeTree would show those that FINAL hides; DELETE the outdated rows, or add RepeatedRows to spec.accept".to_owned()
+                "a sorting key has rows in several partitions, and a MergeTree would show those that FINAL hides; DELETE the outdated rows, or add RepeatedRows to spec.accept (--accept RepeatedRows)".to_owned()
             }
             Self::Split { element, .. } => format!(
                 "rows with the same old key differ in {}, so an update or a tombstone would miss its row; leave that out of the new keys",

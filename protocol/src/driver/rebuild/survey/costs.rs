@@ -92,6 +92,6 @@ fn of_scans(request: &Request, method: &Method, target: &Parts) -> Option<&'stat
     // The rehearsal counts its time twice.
     let is_slow = 2 * rows > request.threshold(KEYS_PER_MS * request.max_pause_ms);
     (is_slow && method.scans.iter().any(|scan| may_read_all_keys(scan, method))).then_some(
-        "new rows may need a scan of all keys, which is likely too slow for the pause; raise maxPauseSeconds (--max-pause), or add UncheckedKeys to spec.accept to let the last rows merge by the new keys unscanned",
+        "new rows may need a scan of all keys, which is likely too slow for the pause; raise maxPauseSeconds (--max-pause), or add UncheckedKeys to spec.accept (--accept) to let the last rows merge by the new keys unscanned",
     )
 }
