@@ -10,5 +10,5 @@ steps:
       INSERT INTO target SELECT number, number % 97, toDateTime('2026-01-01', 'UTC') + number * 6 FROM numbers(20000);
   - rebuild: {candidate: target__pub_new, where: "id > 0"}
   - expect: {status: Blocked, warnings: [partitions, PARTITION BY], has: ['"oldPartitions":1', newPartitions], untouched: true}
-  - rebuild: {candidate: target__pub_seconds, where: "id > 0"}
-  - expect: {status: Blocked, warnings: [partitions, --undo], untouched: true}
+  - rebuild: {candidate: target__pub_seconds, where: "id > 0", accept: [LostHistory]}
+  - expect: {status: Blocked, error: [--undo, ManyPartitions], untouched: true}
