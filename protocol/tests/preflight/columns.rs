@@ -12,10 +12,10 @@ type Dependent<'a> = (&'a str, &'a str);
 
 /// The findings for a dependent, given the texts that follow the names of target and candidate.
 fn found(terms: &Terms, (engine, text): Dependent<'_>, [old, new]: [&str; 2]) -> Vec<Finding> {
-    let define = |engine: &str, name: &str, text: &str| Definition {
-        name: table("db", name),
-        engine: engine.into(),
-        create_query: format!("CREATE TABLE db.{name} {text}"),
+    let define = |engine: &str, name: &str, text: &str| {
+        let kind = if engine == "MaterializedView" { "MATERIALIZED VIEW" } else { "TABLE" };
+        let create_query = format!("CREATE {kind} db.{name} {text}");
+        Definition { name: table("db", name), engine: engine.into(), create_query }
     };
     let mut answer = unobstructed(2, true);
     answer.replicas[1].definitions = vec![
