@@ -98,8 +98,8 @@ async fn start_released() -> Environment {
     env
 }
 
-/// Every member serves the table that the released operator's record names as desired. The old table is dropped, as that operator
-/// would have done. Only a publication that is admitted anew keeps it.
+/// Every member serves the table that the released operator's record names as desired. The old table is kept or dropped, as that
+/// operator would have done. A publication that is admitted anew keeps it.
 async fn assert_finished(env: &Environment, database: &str, left: &Slot) {
     env.wait_outcome(SPACE, &publication(database).name, "Succeeded", SOON).await.unwrap();
     let now = slot(env, database).await.unwrap().unwrap();
@@ -111,7 +111,8 @@ async fn assert_finished(env: &Environment, database: &str, left: &Slot) {
         let uuid = now.desired()["uuid"].as_str().unwrap();
         let found = member.rows(&tables).await.unwrap();
         assert_eq!(found[0], [TARGET, uuid], "{database}");
-        assert_eq!(found.len(), 1 + usize::from(left.phase == "RELEASED"), "{database}: {found:?}");
+        let is_kept = left.phase == "RELEASED" || phases::keeps_old_table(database);
+        assert_eq!(found.len(), 1 + usize::from(is_kept), "{database}: {found:?}");
         assert!(found[1..].iter().all(|row| row[0].starts_with("orders__retired_")), "{database}: {found:?}");
         assert_eq!(member.ddl_executed().await.unwrap().iter().filter(executed).count(), 1, "{database}");
     }

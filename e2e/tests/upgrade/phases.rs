@@ -5,6 +5,7 @@ use publication_e2e::ddl::DdlEntry;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Installed, Rule, StatementKind};
 use publication_e2e::{Environment, paths};
+use serde_json::json;
 
 /// The databases, each with the phase that the released operator leaves its record in.
 pub const STOPS: [(&str, &str); 12] = [
@@ -40,8 +41,17 @@ async fn reached(env: &Environment, database: &str, phase: &str) {
     waited.await.unwrap_or_else(|error| panic!("{}", env.explain(&error)));
 }
 
+/// From 0.2.0 a publication keeps its old table by default, and then has no phase for a DROP.
+pub fn keeps_old_table(database: &str) -> bool {
+    released_format() > 1 && !database.starts_with("shop_drop")
+}
+
 async fn publish(env: &Environment, database: &str) {
-    env.apply(&publication(database).manifest()).await.unwrap();
+    let mut publication = publication(database);
+    if released_format() > 1 && !keeps_old_table(database) {
+        publication = publication.with(json!({"retain": {"seconds": 0}}));
+    }
+    env.apply(&publication.manifest()).await.unwrap();
 }
 
 /// Returns when every record is in the phase that [`STOPS`] gives it. The DDL worker of member 1 is then paused.

@@ -26,7 +26,8 @@ async fn killed_in_the_middle_of_the_copy() {
     let mut upgrade = Upgrade::start_with_copies("events").await;
     grant_replicate(&upgrade.env).await;
     let held = upgrade.env.rule(on_copy(Fault::HoldAnswer).nth(3)).unwrap();
-    upgrade.apply(json!({"replicate": {}, "maxChunkRows": 3_000})).await;
+    // The test itself reads the copies with clusterAllReplicas.
+    upgrade.apply(json!({"replicate": {}, "maxChunkRows": 3_000, "accept": ["MixedReads"]})).await;
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.kill_in("REBUILD_COPYING").await;
     let candidate = "SELECT uuid, total_rows FROM system.tables WHERE database = 'shop' AND startsWith(name, 'events__pub_')";
