@@ -47,7 +47,10 @@ async fn swapped_columns(s: &mut Stage) -> Result<()> {
     trial.cancel().await?;
     for (way, client) in [("named", "[clickhouse-connect/"), ("driver", "python-driver, last insert ")] {
         let trial = with_a_writer(s, way, SWAPPED).await?;
-        let status = trial.outcome().await?;
+        // A client that the log does not show could still insert by position.
+        stops_with(&trial.outcome().await?, "Blocked", "any client")?;
+        trial.change(json!({"accept": ["ChangedColumns"]})).await?;
+        let status = trial.ending().await?;
         has_outcome(&status, &["Succeeded"])?;
         expect(&format!("{client} in {status}"), &status["writers"].to_string().contains(client), &true)?;
         expect("the insert after the switch", &inserts(&trial, way).await?, &true)?;
