@@ -37,6 +37,8 @@ async fn publishes_on_the_newest_engine() {
     }
     lazy_tables_are_refused(&bed).await;
     bed.sql(FOR_THE_SELF_TEST).await;
+    // A grant restarts the engine at its next request, which can take longer than `doctor` waits.
+    bed.sql("SELECT 1").await;
     bed.command(&["doctor", "--self-test", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await;
     other_versions(&bed).await;
     bed.assert_refused_only(&EXPECTED);

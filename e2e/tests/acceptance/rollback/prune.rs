@@ -8,10 +8,10 @@ use crate::rollback::{expect_rows, keep, named, publish, undoing};
 use crate::shapes::TWO_BY_TWO;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
-use publication_e2e::cluster::COLUMNS;
+use publication_e2e::cluster::{COLUMNS, SHARDED};
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::{GROUP, Kind};
-use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM};
+use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, StatementKind};
 use serde_json::{Value, json};
@@ -22,6 +22,7 @@ pub const CASES: &[Case] = &[
     case("prune_races_publications_and_rollbacks", 2, |s| Box::pin(races(s))).dropping(),
     case("prune_survives_a_restart", 2, |s| Box::pin(restart(s))).dropping(),
     case("prune_in_a_replicated_database", 2, |s| Box::pin(in_a_replicated_database(s))).dropping(),
+    case("prune_drops_the_partitions_of_a_failed_set", 2, |s| Box::pin(of_a_failed_set(s))),
     case("prune_on_shards", TWO_BY_TWO, |s| Box::pin(on_shards(s))),
 ];
 
@@ -99,6 +100,41 @@ async fn by_hand(s: &Stage, suffix: &str, like: &str) -> Result<Value> {
 fn expect_kept(answer: &Value, words: &str) -> Result<()> {
     let found = (text(&answer["state"]), text(&answer["reason"]).contains(words));
     expect(&format!("{words} in {answer}"), &found, &("Kept", true))
+}
+
+// proves: R-8
+async fn of_a_failed_set(s: &mut Stage) -> Result<()> {
+    crate::partitions::grant(s).await?;
+    let (db, cluster) = (&s.database, &s.env.cluster);
+    let definition = format!("({COLUMNS}) ENGINE = {SHARDED} PARTITION BY id ORDER BY id");
+    let mut tables = Vec::new();
+    for target in ["items", TARGET] {
+        let candidate = format!("{target}__part_day");
+        for table in [target, &candidate] {
+            cluster.create_table(db, table, &definition).await?;
+            cluster.sql(0, &format!("INSERT INTO {db}.{table} VALUES (1, '{table}')")).await?;
+        }
+        let table = Publication::new(SPACE, "", db, target, 1).candidate(&candidate);
+        tables.push(table.with(json!({"partitions": ["1"]})));
+    }
+    cluster.sql(0, &format!("INSERT INTO {db}.{TARGET} VALUES (1, 'later')")).await?;
+    s.env.apply(&manifests::set(db, &tables)).await?;
+    crate::sets::kind::ended(s, db, "Failed").await?;
+    let leftovers = async || {
+        let listed = s.shell(&format!("publication-operator tables -n {SPACE} -o json")).await?;
+        let listed: Value = serde_json::from_str(&listed).context("the tables")?;
+        let own = listed["tables"].as_array().into_iter().flatten().filter(|table| table["database"] == **db);
+        Ok::<_, publication_e2e::Error>(Value::from_iter(
+            own.map(|table| table["leftoverCandidates"].clone()),
+        ))
+    };
+    expect("leftovers", &leftovers().await?, &json!([["items__part_day"], ["orders__part_day"]]))?;
+    prune(s, NOW, 0).await?;
+    expect("leftovers after the prune", &leftovers().await?, &json!([[], []]))?;
+    let left = format!(
+        "SELECT groupArray(name) FROM (SELECT name FROM system.tables WHERE database = '{db}' ORDER BY name)"
+    );
+    s.everywhere_gives(&left, "['items','orders']").await
 }
 
 // proves: R-8
