@@ -159,7 +159,12 @@ SUITES = {
     "older": Suite([["tools/setup", "older"], ["env", "IMPORT_OLDER=1", *e2e("import", "imports/older/")]], parts="newer"),
     # The default cases on ZooKeeper.
     "zookeeper": Suite(
-        [["tools/setup", "zookeeper"], [*ON_ZOOKEEPER, *ACCEPTANCE], [*ON_ZOOKEEPER, *e2e("live", "contract_on_25_8")]],
+        [
+            ["tools/setup", "zookeeper"],
+            [*ON_ZOOKEEPER, *ACCEPTANCE],
+            [*ON_ZOOKEEPER, *e2e("live", "contract_on_25_8")],
+            [*ON_ZOOKEEPER, *e2e("import", "_on_zookeeper")],
+        ],
         parts="newer",
         tools="test",
     ),

@@ -13,6 +13,8 @@ steps:
       CREATE MATERIALIZED VIEW totals $on (total UInt64, odd UInt8, events UInt64) ENGINE = $RSummingMergeTree PARTITION BY odd ORDER BY odd
         AS SELECT id % 2 AS odd, count() AS events, sum(id) AS total FROM $db.events GROUP BY odd;
       INSERT INTO totals VALUES (5, 0, 5), (7, 1, 7)
+  - new_each: SELECT sum(events) FROM totals
+    eventually: 12
   - new_each: |
       CREATE MATERIALIZED VIEW apart ENGINE = ReplicatedMergeTree('/import/$db/apart', '{replica}') ORDER BY id AS SELECT id FROM $db.events
   - run: import $db --dry-run

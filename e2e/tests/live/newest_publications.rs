@@ -32,14 +32,13 @@ async fn publishes_on_the_newest_engine() {
     a_set_with_a_reference(&bed).await;
     a_repair(&bed).await;
     a_query(&bed).await;
+    // A grant restarts the engine within its process, which it does not survive after the steps below.
+    bed.sql(FOR_THE_SELF_TEST).await;
+    bed.command(&["doctor", "--self-test", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await;
     if !is_lts() {
         an_incremental_view(&bed).await;
     }
     lazy_tables_are_refused(&bed).await;
-    bed.sql(FOR_THE_SELF_TEST).await;
-    // A grant restarts the engine at its next request, which can take longer than `doctor` waits.
-    bed.sql("SELECT 1").await;
-    bed.command(&["doctor", "--self-test", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await;
     other_versions(&bed).await;
     bed.assert_refused_only(&EXPECTED);
 }

@@ -24,6 +24,7 @@ use crate::stage::{DatabaseEngine, READER_PASSWORD, Server, Shape, Stage};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use publication_e2e::error::Context;
+use publication_e2e::keeper_server::Implementation;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Rule};
 use publication_e2e::{Error, Result, paths};
@@ -152,6 +153,9 @@ pub fn all() -> Vec<File> {
             }
         }
     }
+    // A file with this ending tests what only ZooKeeper lacks. The suite `zookeeper` runs it.
+    let is_zookeeper = Implementation::selected().unwrap() == Implementation::ZooKeeper;
+    files.retain(|file| is_zookeeper || !file.name.ends_with("_on_zookeeper"));
     files.sort_by(|a, b| a.name.cmp(&b.name));
     files
 }
