@@ -113,12 +113,12 @@ impl ClusterPublication {
         self.spec.rebuild.is_some() && !self.is_finished() && !self.is_deleted() && !has_swapped
     }
 
-    /// Whether it has failed and left its candidate unused. After a statement, and in a rollback, the candidate's name may hold
-    /// a table that was live.
+    /// Whether it has failed and left its candidate unused. After an EXCHANGE, and in a rollback, the candidate's name may hold
+    /// a table that was live. A REPLACE PARTITION only reads its candidate.
     pub(crate) fn has_left_its_candidate(&self) -> bool {
-        let status = self.status.as_ref().filter(|_| self.is_finished());
-        status.is_some_and(|status| !status.is_published() && status.dispatch_time.is_none())
-            && self.spec.restore.is_none()
+        let Some(status) = self.status.as_ref().filter(|_| self.is_finished()) else { return false };
+        let may_have_swapped = status.dispatch_time.is_some() && self.spec.partitions.is_empty();
+        !status.is_published() && !may_have_swapped && self.spec.restore.is_none()
     }
 }
 

@@ -98,12 +98,13 @@ impl Leftover {
         self.names.candidate.strip_suffix(STAGING_SUFFIX).unwrap_or(&self.names.candidate)
     }
 
-    /// Whether the suffix is one of `publish`, a date and 16 hexadecimal digits, or one of the dbt package.
+    /// Whether the suffix is one of `publish`, a date and 16 hexadecimal digits, or one of the dbt package or of T-4.
     fn has_a_generated_name(&self) -> bool {
         let is = |text: &str, digits, radix| text.len() == digits && text.chars().all(|c| c.is_digit(radix));
         let Some((_, suffix)) = self.stem().rsplit_once(PARTITION_INFIX) else { return false };
         match suffix.strip_prefix("dbt") {
             Some(run) => is(run.strip_suffix("_all").unwrap_or(run), 12, 16),
+            None if is(suffix, 16, 16) => true,
             None => suffix.split_once('_').is_some_and(|(day, random)| is(day, 8, 10) && is(random, 16, 16)),
         }
     }
@@ -162,17 +163,25 @@ impl Leftover {
         }
         let history = record.recent_with_self(*version);
         let was_published = |recent: &Recent| recent.ending == Ending::Completed;
+        // An abandoned operation may have left the live table under its candidate's name, unless it replaced partitions (T-1).
+        let has_left_it = |ending: Ending| ending == Ending::Abandoned && self.names.is_partial();
+        // A released operation may begin again, and the objects of another Kubernetes cluster cannot be seen.
+        let is_over = |recent: &Recent| {
+            (recent.ending == Ending::Released || has_left_it(recent.ending)) && recent.kube_uid == kube_uid
+        };
+        let is_left = record.payload.names.candidate == *name
+            && history.last().is_some_and(|last| {
+                last.operation == record.operation && has_left_it(last.ending) && is_over(last)
+            });
         let bound = record.tables();
-        if bound.iter().any(|own| own.predecessor.iter().chain([&own.desired]).any(is_it))
+        if bound.iter().any(|own| own.predecessor.iter().any(is_it) || (is_it(&own.desired) && !is_left))
             || history
                 .iter()
                 .any(|it| was_published(it) && tables().any(|table| table.digest() == it.desired))
         {
             return Err(kept("the target's Keeper record has this table"));
         }
-        // A released operation may begin again, and the objects of another Kubernetes cluster cannot be seen.
-        let is_over = |recent: &Recent| recent.ending == Ending::Released && recent.kube_uid == kube_uid;
-        if record.all_names().contains(name)
+        if (record.all_names().contains(name) && !is_left)
             || record.fences().iter().any(|fence| fence.name == *name)
             || history.iter().any(|recent| recent.candidate == *name && !is_over(recent))
         {

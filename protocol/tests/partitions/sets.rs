@@ -2,13 +2,15 @@
 
 use super::servers::{Fate, Servers};
 use super::{Object, PUBLISHED, assert_rows, stored, usual};
-use crate::support::build::{DEADLINES, NEW, OLD, TARGET};
+use crate::support::build::{self, DEADLINES, NEW, OLD, TARGET};
 use crate::support::ports::Worker;
 use crate::support::verdicts::slot_name;
 use crate::support::world::Fault;
 use futures::FutureExt;
 use futures::executor::block_on;
+use publication_protocol::admission::leftover::{Leftover, Mention};
 use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::prune::Pruner;
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::set::{SetTracker, reconcile};
 use publication_protocol::driver::verdict::{self, Outcome, inspect, pass_repair};
@@ -18,6 +20,8 @@ use publication_protocol::record::{Direction, StoredRecord, VersionedRow};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::repair::RepairVerdict;
+
+const FATES: [Fate; 6] = [Fate::Done, Fate::AnswerLost, Fate::Lost, Fate::Late, Fate::Running, Fate::Half];
 
 fn pass(servers: &Servers) -> Report {
     attempt(servers).expect("no crash")
@@ -129,8 +133,7 @@ fn a_source_that_changes_after_the_commit_blocks_the_set() {
 // proves: T-5, S-4
 #[test]
 fn no_fate_of_a_statement_keeps_a_reverted_set_from_its_old_partitions() {
-    let fates = [Fate::Done, Fate::AnswerLost, Fate::Lost, Fate::Late, Fate::Running, Fate::Half];
-    for (forth, back) in fates.into_iter().flat_map(|forth| fates.map(|back| (forth, back))) {
+    for (forth, back) in FATES.into_iter().flat_map(|forth| FATES.map(|back| (forth, back))) {
         let servers = torn(forth);
         revert(&servers);
         servers.state().fates.push_back(back);
@@ -144,6 +147,45 @@ fn no_fate_of_a_statement_keeps_a_reverted_set_from_its_old_partitions() {
         let current = StoredRecord { record, version: 40 };
         let scene = Scene::of_stored(&current, "p/c".into(), "0", 1);
         assert_eq!(verify(&of(scene, None)), []);
+    }
+}
+
+// proves: R-8
+#[test]
+fn no_late_statement_changes_the_target_once_a_reverted_set_has_its_candidate_pruned() {
+    let prune = |servers: &Servers| {
+        let (worker, record) = (Worker::new(&servers.world), stored(servers));
+        let uuids = record.tables().iter().map(|own| own.desired.uuid.as_str().to_owned()).collect();
+        let source = record.payload.names;
+        let failed =
+            Mention { by: "set a/b".into(), table: source.candidate.clone(), failed_age_seconds: Some(9) };
+        let table = Leftover { names: source, uuids, bytes: 0, age_seconds: 99, idle_seconds: 99 };
+        let pruner = Pruner {
+            control: &worker,
+            catalog: servers,
+            environment: &worker,
+            root: build::root(),
+            declared_internal_replication: false,
+            owner: build::owner(),
+            deadlines: DEADLINES,
+            min_age_seconds: 0,
+        };
+        let prunable = block_on(pruner.examine(&table, &[failed])).map_err(|why| why.message)?;
+        block_on(pruner.take(&prunable)).expect("the record is free");
+        super::keep_up(servers);
+        Ok::<_, String>(table.names.candidate)
+    };
+    for (forth, back) in FATES.into_iter().flat_map(|forth| FATES.map(|back| (forth, back))) {
+        let servers = torn(forth);
+        revert(&servers);
+        assert!(prune(&servers).is_err(), "{forth:?}: the revert has not ended");
+        servers.state().fates.push_back(back);
+        run(&servers);
+        let source = prune(&servers).unwrap_or_else(|why| panic!("{forth:?}, {back:?}: {why}"));
+        assert_eq!(servers.world.at(&source), [None; 4]);
+        servers.deliver();
+        servers.finish();
+        assert_rows(&servers, TARGET, "a:old z:old");
     }
 }
 

@@ -3,6 +3,7 @@
 use super::{
     AFTER, BEFORE, SHARDED, SOURCE, SPACE, TARGET, command, expect_rows, grant, insert, says, tables, usual,
 };
+use crate::rollback::prune::{expect_states, prune};
 use crate::sets::kind::ended;
 use crate::stage::{SOON, Stage};
 use publication_e2e::Result;
@@ -44,7 +45,7 @@ async fn revert(s: &Stage, target: &str, exit_code: i32) -> Result<String> {
     expect_rows(s, TARGET, BEFORE).await.map(|()| said)
 }
 
-// proves: T-6
+// proves: T-6, R-8
 pub async fn written_before_a_revert(s: &mut Stage) -> Result<()> {
     half_published(s).await?;
     insert(s, 1, TARGET, &[1], ("later", 1)).await?;
@@ -53,6 +54,9 @@ pub async fn written_before_a_revert(s: &mut Stage) -> Result<()> {
         "SELECT name FROM system.tables WHERE database = '{db}' AND startsWith(name, 'orders__retired_')";
     let twin = s.on_first(twins).await?;
     says(&said, &twin)?;
+    let pruned = prune(s, &["--target", TARGET, "--older-than", "0", "--yes"], 0).await?;
+    expect_states(&pruned, &[(SOURCE, "Dropped")])?;
+    expect_rows(s, TARGET, BEFORE).await?;
     expect_rows(s, &twin, "1:later=1 1:new=2 2:new=2").await?;
     s.everywhere_gives(twins, &twin).await?;
     s.everywhere_gives(

@@ -3,6 +3,7 @@
 use super::{KEYS, SlowWrite, build, candidate, ends, has_ids, publish, says};
 use crate::partitions::grant;
 use crate::rollback::command;
+use crate::rollback::prune::{expect_states, prune};
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::{COLUMNS, Lane};
@@ -99,7 +100,7 @@ pub async fn own_settings(s: &mut Stage) -> Result<()> {
     s.everywhere_gives(ENGINES, &before).await
 }
 
-// proves: T-6
+// proves: T-6, R-8
 pub async fn escaping_query(s: &mut Stage) -> Result<()> {
     grant(s).await?;
     build(s, "orders", &[1]).await?;
@@ -112,7 +113,17 @@ pub async fn escaping_query(s: &mut Stage) -> Result<()> {
     insert.end(s).await?;
     ends(s, &publication, "Failed", "SUPERSEDED").await?;
     has_ids(s, "orders", "1 7").await?;
-    s.everywhere_gives(ENGINES, "SETTINGS index_granularity = 8192").await
+    s.everywhere_gives(ENGINES, "SETTINGS index_granularity = 8192").await?;
+
+    expect_states(&prune(s, &["--older-than", "0", "--yes"], 0).await?, &[("orders__part_1", "Dropped")])?;
+    s.everywhere_gives(
+        "SELECT name FROM system.tables WHERE database = '{db}' AND name LIKE 'orders%'",
+        "orders",
+    )
+    .await?;
+    has_ids(s, "orders", "1 7").await?;
+    publish(s, &candidate(s, "part_2", 3).await?, "Succeeded", "").await?;
+    has_ids(s, "orders", "3").await
 }
 
 /// ClickHouse delays no insert into a table without parts.
