@@ -83,7 +83,7 @@ impl Guess {
             self.count(line, Form::Bool);
         } else if self.numbers.add(line, value, self.decimal_comma).is_some() {
             self.count(line, Form::Number);
-        } else if is_one_of(value, &MISSING_WORDS) {
+        } else if is_one_of(value, &MISSING_WORDS) || value == "-" {
             self.count(line, Form::Missing);
         } else {
             self.add_string(line, value);
@@ -134,7 +134,7 @@ impl Guess {
         let is_text = file.nulls.iter().any(|word| word == r"\N");
         if self.forms.len() == 2 && self.forms.contains_key(&Form::Missing) && !is_text {
             return Err(refused(format!(
-                r"line {line}: {column} has a word such as NA or n/a. If it means a missing value, pass that word as --null. If it is text, pass --null '\N'"
+                r"line {line}: {column} has a word such as NA, n/a, #N/A or a dash. If it means a missing value, pass that word as --null. If it is text, pass --null '\N'"
             )));
         }
         let others: u64 = self.others(form).map(|seen| seen.count).sum();
@@ -159,8 +159,8 @@ impl Guess {
             Some(Form::Number | Form::Code) => has_digit(name) && has(&[Form::Number, Form::Code]),
             Some(form @ (Form::Bool | Form::Moment)) => has(&[form]),
             Some(Form::Missing) => self.is_typed(),
-            // An empty field or a dash stands for a missing value too.
-            _ => self.is_typed() && ["", "-", r"\N"].contains(&name),
+            // An empty field stands for a missing value too.
+            _ => self.is_typed() && ["", r"\N"].contains(&name),
         }
     }
 
@@ -248,13 +248,14 @@ impl Numbers {
         if self.needs_float || (*places > AMOUNT_PLACES_MAX && !self.exceeds_float) {
             return "Float64".to_owned();
         }
+        if *places == 0 {
+            return "Int64".to_owned();
+        }
+        // ClickHouse refuses to divide by a number with more places, and cuts a quotient to the places of its dividend.
+        let places = AMOUNT_PLACES_MAX.max(*places);
         // ClickHouse fails when a product overflows the type, so it has room for that of two values.
         let precision = [18, 38].into_iter().find(|precision| 2 * (digits + places) <= *precision);
-        if *places == 0 {
-            "Int64".to_owned()
-        } else {
-            format!("Decimal({}, {places})", precision.unwrap_or(76))
-        }
+        format!("Decimal({}, {places})", precision.unwrap_or(76))
     }
 }
 
@@ -359,10 +360,10 @@ mod tests {
         for (values, wanted) in [
             ("1|-20|0", "Int64"),
             ("1||3", "Nullable(Int64)"),
-            ("19.90|0.05", "Decimal(18, 2)"),
-            ("9.94|3.0|50.81|-0.0|.5|+1.5", "Decimal(18, 2)"),
-            ("1234,50|2,5", "Decimal(18, 2)"),
-            ("12345678.90", "Decimal(38, 2)"),
+            ("19.90|0.05", "Decimal(18, 4)"),
+            ("9.94|3.0|50.81|-0.0|.5|+1.5", "Decimal(18, 4)"),
+            ("1234,50|2,5", "Decimal(18, 4)"),
+            ("12345678.90", "Decimal(38, 4)"),
             ("5|3.25|0.1234567890123456789", "Decimal(76, 19)"),
             ("76.42299999999999|0.10000000000000001|3", "Float64"),
             ("1.2345E+03|1e-07", "Float64"),

@@ -35,6 +35,12 @@ pub(super) fn choose(mut lines: Lines, file: &File) -> Result<Sampled> {
             rows.first().map_or(lines.number, |row| row.line)
         )));
     };
+    if header.fields.iter().any(|name| name.contains('\n')) {
+        return Err(refused(format!(
+            "line {} has a name with a line break. Write each name on one line",
+            header.line
+        )));
+    }
     if file.skip_lines.is_none() {
         check(&rows[..at], header, &rows[at + 1..], file)?;
     }

@@ -174,7 +174,7 @@ impl Spelling {
                     if to.kind() == Integer { "^[+-]?[0-9]+,00?$" } else { "^[+-]?[0-9]+,[0-9]+$" };
                 advice.push((
                     fraction,
-                    "Remove the comma, or pass --decimal-mark comma if it begins the fraction",
+                    "Remove the comma if it separates thousands, or pass --decimal-mark comma if it begins the fraction",
                 ));
                 advice.push(("^[+-]?[0-9],[0-9]+[eE][+-]?[0-9]+$", "Pass --decimal-mark comma"));
                 advice.push(("[0-9][, '][0-9]{3}", "Write it without thousands separators"));

@@ -116,7 +116,7 @@ async fn new_table(s: &mut Stage) -> Result<()> {
         );
         s.everywhere_gives(
             &types,
-            "Int64\nString\nDecimal(18, 2)\nDate\nDateTime('UTC')\nBool\nNullable(Int64)",
+            "Int64\nString\nDecimal(18, 4)\nDate\nDateTime('UTC')\nBool\nNullable(Int64)",
         )
         .await?;
         let stored = "1\t10115\t19.9\t2026-01-02\t2026-03-29 02:30:00\ttrue\t\\N\n2\t007\t5\t2026-12-31\t2026-12-31 23:59:59\tfalse\t3";

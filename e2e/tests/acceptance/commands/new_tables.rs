@@ -87,7 +87,7 @@ async fn unusual_names(s: &mut Stage) -> Result<()> {
         .loads(
             "5 min average,station\n1.5,Bonn\n",
             "",
-            "5 min average Decimal(18, 1)|station String",
+            "5 min average Decimal(18, 4)|station String",
             "1.5 Bonn",
         )
         .await?;
@@ -140,12 +140,14 @@ async fn fractions(s: &mut Stage) -> Result<()> {
     let prices = "price,x,tiny,ok,at\n9.94,76.42299999999999,1e-07,True,2026-03-14 10:00:00+01:00\n\
                   3.0,0.1,inf,False,2026-07-01 00:00:00+02:00\n50.81,,-0.0,True,\n";
     let columns =
-        "price Decimal(18, 2)|x Nullable(Float64)|tiny Float64|ok Bool|at Nullable(DateTime('UTC'))";
+        "price Decimal(18, 4)|x Nullable(Float64)|tiny Float64|ok Bool|at Nullable(DateTime('UTC'))";
     let rows = r"3 0.1 inf false 2026-06-30 22:00:00|9.94 76.42299999999999 1e-7 true 2026-03-14 09:00:00|50.81 \N -0 true \N";
     files.loads(prices, "", columns, rows).await?;
     files
         .gives("SELECT max(price), sum(price), countIf(x < 10000) FROM {db}.{table}", "50.81 63.75 2")
         .await?;
+    files.publish("qty,price\n25.0,1124.54\n", "", 0, "Succeeded").await?;
+    files.gives("SELECT qty / price, price / qty FROM {db}.{table}", "0.0222 44.9816").await?;
     files.publish("a,b\n98765432109.25,0.1234567890123456789\n", "", 0, "Succeeded").await?;
     let exact = "9754610579726870903935.5625 0.1234567890123456789 1";
     files.gives("SELECT a * a, b, b * b < 10000 FROM {db}.{table}", exact).await?;
@@ -153,14 +155,14 @@ async fn fractions(s: &mut Stage) -> Result<()> {
     let versions = "python\n3.9\n3.10\n";
     files.publish(versions, "", 0, "If they are numbers, pass --decimal-mark point").await?;
     files.gives(ROWS, "3.10|3.9").await?;
-    files.loads(versions, "--decimal-mark point", "python Decimal(18, 2)", "3.1|3.9").await
+    files.loads(versions, "--decimal-mark point", "python Decimal(18, 4)", "3.1|3.9").await
 }
 
 async fn spellings(s: &mut Stage) -> Result<()> {
     let files = Files::new(s).await?;
     let german = "day;named;price;large;at\n14.03.2026;14 Mar 2026;1234,50;1,2345E+03;14.03.2026 9:05\n\
                   01.04.2026;April 1, 2026;2,5;5;01.04.2026\n";
-    let columns = "day Date|named Date|price Decimal(18, 2)|large Float64|at DateTime('UTC')";
+    let columns = "day Date|named Date|price Decimal(18, 4)|large Float64|at DateTime('UTC')";
     let rows = "2026-03-14 2026-03-14 1234.5 1234.5 2026-03-14 09:05:00|2026-04-01 2026-04-01 2.5 5 2026-04-01 00:00:00";
     files.loads(german, "", columns, rows).await?;
     let days = "day\tlarge\n14-Mar-2026\t1.2345E+03\n1st August 2026\t1\nSept. 9, 2026\t2\n30JUN2026\t3\n2026-Oct-5\t4\n2026/11/30\t.5\n";
@@ -174,7 +176,11 @@ async fn spellings(s: &mut Stage) -> Result<()> {
 async fn odd_values(s: &mut Stage) -> Result<()> {
     let files = Files::new(s).await?;
     let missing = "id,sold\n1,5\n2,n/a\n3,\"n/a\"\n4,7\n";
-    files.refuses(missing, "line 3: `sold` has a word such as NA or n/a").await?;
+    files.refuses(missing, "line 3: `sold` has a word such as NA, n/a").await?;
+    files
+        .refuses("age,share\n12,0.5\n13,-\n", "line 3: `share` has a word such as NA, n/a, #N/A or a dash")
+        .await?;
+    files.refuses("Item,\"Order\nDate\",Qty\noak,2026-03-01,2\n", "a name with a line break").await?;
     files.loads(missing, "--null n/a", "id Int64|sold Nullable(Int64)", r"1 5|2 \N|3 \N|4 7").await?;
     files.loads(missing, r"--null \N", "id Int64|sold String", "1 5|2 n/a|3 n/a|4 7").await?;
     let totals = "day,sold\n2026-03-01,5\n2026-03-02,7\nTotal,12\n";
