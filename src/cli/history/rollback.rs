@@ -148,7 +148,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
 
 /// Follows a rollback, and deletes one that lacks `StaleViews`. No edit can add that, and it must not run at some later time (N-10).
 pub(super) async fn follow<K: Followed>(submission: &Submission<'_, K>, object: &K) -> Result<u8, Stop> {
-    let code = submission.follow(object).await?;
+    let code = submission.show(object).await?;
     if code != BLOCKED {
         return Ok(code);
     }
@@ -156,7 +156,7 @@ pub(super) async fn follow<K: Followed>(submission: &Submission<'_, K>, object: 
     let blocked = api.get(&name).await?;
     let mut errors = blocked.publications().into_iter().filter_map(|table| table.status?.error);
     if !errors.any(|error| error.rule.as_deref() == Some(Rule::N10.id())) {
-        return Ok(code);
+        return Ok(submission.leave(code));
     }
     let unchanged = Preconditions { resource_version: blocked.resource_version(), uid: None };
     api.delete(&name, &DeleteParams::default().preconditions(unchanged)).await?;

@@ -13,6 +13,7 @@ pub(super) use spec::{Rows, Spec};
 
 use super::display::brief::{Brief, how_to_undo};
 use super::display::watch::{Followed, Viewer, Watch, follow};
+use super::exit::BLOCKED;
 use super::failure::{Failure, Stop};
 use super::output::{Format, note};
 use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
@@ -131,6 +132,26 @@ impl<'a, K: Followed> Submission<'a, K> {
 
     /// Shows the object until it has an outcome, and gives the exit code.
     pub(super) async fn follow(&self, object: &K) -> Result<u8, Stop> {
+        Ok(self.leave(self.show(object).await?))
+    }
+
+    /// Says how to watch an object that stays blocked, and passes on its exit code.
+    pub(super) fn leave(&self, code: u8) -> u8 {
+        if code == BLOCKED {
+            note(&format!(
+                "The publication is blocked, and continues when the cause is fixed: {}",
+                self.how_to_watch()
+            ));
+        }
+        code
+    }
+
+    fn how_to_watch(&self) -> String {
+        format!("publication-operator status {} -n {} --watch", self.name, self.namespace())
+    }
+
+    /// [`Self::follow`] for a caller that may delete a blocked object.
+    pub(super) async fn show(&self, object: &K) -> Result<u8, Stop> {
         let stop = self.interrupted_or_late(self.options.timeout);
         let Options { output, verbose, .. } = *self.options;
         let (is_brief, evolved) = (output == Format::Table && !verbose, self.evolved.get() == Some(&true));
@@ -140,7 +161,6 @@ impl<'a, K: Followed> Submission<'a, K> {
         };
         let missing = || Failure::from(format!("{} was deleted", self.shown()));
         let outcome = follow(viewer.as_mut(), (self.api(), object), |_| true, missing, stop).await?;
-        let watch = format!("publication-operator status {} -n {} --watch", self.name, self.namespace());
         match outcome {
             Some(Outcome::Succeeded) if !is_brief => {
                 let ended = self.existing().await.ok().flatten();
@@ -149,12 +169,10 @@ impl<'a, K: Followed> Submission<'a, K> {
                     .iter()
                     .for_each(|line| note(line.trim_end()));
             }
-            Some(Outcome::Succeeded | Outcome::Failed) => {}
-            Some(Outcome::Blocked) => {
-                note(&format!("The publication is blocked, and continues when the cause is fixed: {watch}"));
-            }
+            Some(_) => {}
             None => note(&format!(
-                "The publication has not finished, and continues without this command: {watch}"
+                "The publication has not finished, and continues without this command: {}",
+                self.how_to_watch()
             )),
         }
         Ok(self.exit_code(outcome))

@@ -39,7 +39,11 @@ pub(super) fn findings(names: &Names, replicas: &[(String, &ReplicaActivity)]) -
     let view = view.filter(|_| !names.is_partial());
     let warnings = writing_to(&names.target).into_iter().map(|who| {
         let Some((_, TableName { database, table })) = view else {
-            let message = format!("target: written by {who}; rows that reach the old table are not in the new one");
+            let replaced = match names.is_partial() {
+                true => "a listed partition are not in the candidate",
+                false => "the old table are not in the new one",
+            };
+            let message = format!("target: written by {who}; rows that reach {replaced}");
             return Rule::N3.warns(ErrorCode::DependentsPresent, message).remedied(remedies::TARGET_WRITER);
         };
         let message = format!(
