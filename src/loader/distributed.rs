@@ -102,7 +102,8 @@ pub(super) async fn over(session: &Session, target: &Target) -> Result<Vec<Distr
         // A macro, such as {cluster}, stands for the cluster that the table is published on.
         let cluster =
             engine.text(0).filter(|name| !name.contains('{')).unwrap_or_else(|| target.cluster.clone());
-        (engine.text(1)? == target.database && engine.text(2)? == target.table).then(|| Distributed {
+        let local = engine.destination()?;
+        (local.database == target.database && local.table == target.table).then(|| Distributed {
             name,
             cluster,
             key: engine.arguments.get(3).cloned(),

@@ -4,12 +4,12 @@ use super::Target;
 use super::sources::explain;
 use crate::author::{Error, Result, Session};
 use publication_protocol::sql::engine::{Engine, EngineName};
-use publication_protocol::sql::lexer::{Token, has_name, spanned, tokenize};
+use publication_protocol::sql::lexer::{Token, has_name, spanned};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::table::class::EngineClass;
 use publication_protocol::sql::table::listed::ListedTable;
-use publication_protocol::sql::table::view::{inner_names, qualified};
+use publication_protocol::sql::table::view::inner_names;
 use std::collections::BTreeSet;
 
 /// The table functions that read tables which the server does not list for the query.
@@ -116,12 +116,7 @@ pub(super) async fn merged(
 
 /// The cluster and the local table of a Distributed table or of `cluster()`, unless they are not constants.
 pub(super) fn distributed(engine: &Engine) -> Option<(String, TableName)> {
-    if !engine.name.is_distributed() && !engine.name.starts_with("cluster") {
-        return None;
-    }
-    let local = match engine.text(1) {
-        Some(database) => TableName { database, table: engine.text(2)? },
-        None => qualified(&tokenize(engine.arguments.get(1)?)?)?,
-    };
-    Some((engine.text(0)?, local)).filter(|(_, local)| !local.database.is_empty())
+    let has_cluster = engine.name.is_distributed() || engine.name.starts_with("cluster");
+    let local = engine.destination().filter(|local| has_cluster && !local.database.is_empty())?;
+    Some((engine.text(0)?, local))
 }

@@ -131,7 +131,8 @@ impl Target {
         };
         let engine = Engine::parse(&local.engine_full);
         if !engine.name.is_empty() && !engine.name.is_merge_tree() {
-            let local_table = engine.text(2).filter(|_| engine.name.is_distributed());
+            let local_table =
+                engine.destination().filter(|_| engine.name.is_distributed()).map(|to| to.table);
             return Err(Error::Refused(match local_table {
                 Some(name) => format!("{shown} is a Distributed table. Use its local table: --target {name}"),
                 None => format!("{shown} is not a MergeTree table, so it cannot be published"),

@@ -2,8 +2,10 @@
 
 use super::lexer::{Token, inside, split_arguments, tokenize};
 use super::marks::Mark;
+use super::parse::TableName;
 use super::quoting::literal;
 use super::table::class::EngineClass;
+use super::table::graph::destination;
 
 /// From 26.7 an AggregatingMergeTree with a plain column outside its key needs this table setting, which an older table lacks.
 pub(crate) const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
@@ -144,6 +146,11 @@ impl Engine {
             self.arguments = [other.replication(), &self.arguments].concat();
         }
         self
+    }
+
+    /// The table to which this engine or table function passes its rows.
+    pub fn destination(&self) -> Option<TableName> {
+        destination(&format!("{}({})", self.name, self.arguments.join(", ")))
     }
 
     /// The value of an argument that is one string or one name.

@@ -4,7 +4,9 @@ use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
 use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, of_profiles};
 use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use publication_protocol::sql::parse::TableName;
-use publication_protocol::sql::table::class::EngineClass::{Buffer, Dictionary, Distributed, Merge, Proxy};
+use publication_protocol::sql::table::class::EngineClass::{
+    self, Buffer, Dictionary, Distributed, Merge, Proxy,
+};
 use publication_protocol::types::identity::RETIRED_INFIX;
 use std::collections::BTreeSet;
 
@@ -45,8 +47,9 @@ pub fn definitions(target: &str, rollups: &[TableName]) -> Inner {
 pub(in crate::clickhouse) fn empty_definitions() -> Inner {
     Inner(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name), toUInt8({IS_BUILT_IN}) FROM system.tables \
-         WHERE {OWN_DATABASES} AND ({} OR engine = 'Alias') AND create_table_query = ''",
-        uses_tables()
+         WHERE {OWN_DATABASES} AND ({} OR {}) AND create_table_query = ''",
+        uses_tables(),
+        has_engine(&EngineClass::FORWARDING)
     ))
 }
 

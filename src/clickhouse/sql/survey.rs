@@ -1,7 +1,10 @@
 //! What `init` and `doctor` read about how a server was set up.
 
-use super::{Inner, OWN_DATABASES, SERVER};
+use super::{Inner, OWN_DATABASES, SERVER, has_engine};
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::table::class::EngineClass::{
+    Dictionary, Distributed, MaterializedView, Null, View,
+};
 
 /// The rows of every cluster.
 pub(crate) fn clusters() -> Inner {
@@ -42,8 +45,9 @@ pub(crate) fn tables() -> Inner {
 pub(crate) fn objects() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, database, name, engine, shown AS create_table_query FROM (SELECT database, name, engine, \
-         if(engine IN ('View', 'MaterializedView', 'Dictionary', 'Distributed', 'Null'), create_table_query, '') AS shown \
-         FROM system.tables WHERE database IN (SELECT name FROM system.databases WHERE engine = 'Atomic' AND name != 'system'))"
+         if({}, create_table_query, '') AS shown \
+         FROM system.tables WHERE database IN (SELECT name FROM system.databases WHERE engine = 'Atomic' AND name != 'system'))",
+        has_engine(&[View, MaterializedView, Dictionary, Distributed, Null])
     ))
 }
 

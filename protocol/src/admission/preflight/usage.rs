@@ -6,14 +6,11 @@ use super::merge::Pattern;
 use crate::sql::engine::EngineName;
 use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
 use crate::sql::table::graph::destination;
+use crate::sql::table::graph::forwards;
 use crate::sql::walk::{
-    Brackets, depths, name, name_or_text, parenthesised, split_list, split_parenthesised,
+    Brackets, called, depths, name, name_or_text, parenthesised, split_list, split_parenthesised,
 };
 use std::collections::BTreeSet;
-
-/// Functions and engines that take a database and a table among their arguments.
-const FORWARDING: &[&str] =
-    &["remote", "remoteSecure", "cluster", "clusterAllReplicas", "Distributed", "Buffer"];
 
 /// A definition in its parts.
 pub(super) struct Usage<'a> {
@@ -192,7 +189,7 @@ fn mentions(tokens: &[Token], table: &TableName) -> bool {
         matches!(three, [database, Token::Symbol(','), name]
             if name_or_text(database) == Some(&table.database) && name_or_text(name) == Some(&table.table))
     };
-    let calls = (0..tokens.len()).filter(|at| FORWARDING.iter().any(|name| tokens[*at].is_word(name)));
+    let calls = (0..tokens.len()).filter(|at| called(&tokens[*at..]).is_some_and(forwards));
     tokens.windows(3).any(|three| begins_with_table(three, table))
         || calls.filter_map(|at| parenthesised(&tokens[at + 1..])).any(|arguments| {
             arguments.windows(3).any(as_arguments) || arguments.contains(&Token::Text(shown(table)))

@@ -24,15 +24,18 @@ pub fn destination(definition: &str) -> Option<TableName> {
         }
         call => call,
     };
-    let name = called(call)?;
-    let is_function = ["remote", "cluster"].iter().any(|start| name.starts_with(start));
-    table_of_call(call).filter(|_| is_function || EngineClass::FORWARDING.contains(&EngineClass::of(name)))
+    table_of_call(call).filter(|_| called(call).is_some_and(forwards))
+}
+
+/// Whether an engine or a table function of this name takes the table behind it as arguments.
+pub(crate) fn forwards(name: &str) -> bool {
+    ["remote", "cluster"].iter().any(|start| name.starts_with(start))
+        || EngineClass::FORWARDING.contains(&EngineClass::of(name))
 }
 
 /// `Buffer(db, t, …)` and `Alias(db, t)`; `Distributed`, `remote` and `cluster` take one argument before those.
 pub(crate) fn table_of_call(tokens: &[Token]) -> Option<TableName> {
-    let [called, Token::Symbol('('), rest @ ..] = tokens else { return None };
-    let arguments = split_list(rest);
+    let (class, arguments) = (EngineClass::of(called(tokens)?), split_list(tokens.get(2..)?));
     // A named collection with overrides: `remote(collection, database = 'db', table = 't')`.
     let keyed = |key: &str| {
         arguments.iter().find_map(|argument| match argument {
@@ -44,10 +47,10 @@ pub(crate) fn table_of_call(tokens: &[Token]) -> Option<TableName> {
         let database = keyed("database").or_else(|| keyed("db")).unwrap_or_default();
         return Some(TableName { database: database.to_owned(), table: table.to_owned() });
     }
-    let local = called.is_word("Buffer") || called.is_word("Alias");
+    let local = matches!(class, EngineClass::Buffer | EngineClass::Alias);
     let (first, others) = arguments.get(usize::from(!local)..)?.split_first()?;
     let second = others.first().and_then(|argument| name_or_text(argument.first()?));
-    let takes_dotted = second.is_none() || !(local || called.is_word("Distributed"));
+    let takes_dotted = second.is_none() || !(local || class == EngineClass::Distributed);
     let (database, table) = match (*first, second) {
         ([database, Token::Symbol('.'), table], _) => (name_or_text(database)?, name_or_text(table)?),
         ([Token::Text(both)], _) if takes_dotted && both.contains('.') => both.split_once('.')?,

@@ -83,7 +83,7 @@ fn is_before_table(tokens: &[Token], at: usize) -> bool {
 }
 
 /// The `database.table` with which the tokens begin.
-pub fn qualified(tokens: &[Token]) -> Option<TableName> {
+pub(crate) fn qualified(tokens: &[Token]) -> Option<TableName> {
     let [database, Token::Symbol('.'), table, ..] = tokens else { return None };
     Some(TableName { database: name(database)?.to_owned(), table: name(table)?.to_owned() })
 }
