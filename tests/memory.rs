@@ -89,17 +89,17 @@ fn start_server(server: u64) -> String {
 /// Writes each row as it is made, so that the servers take next to no memory.
 fn answer(stream: &TcpStream, server: u64, round: u64) {
     let mut out = BufWriter::new(stream);
-    out.write_all(b"HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n\x04").unwrap();
-    for text in ["server", "version", "of_read", "as_json", "String", "String", "UInt8", "String"] {
+    out.write_all(b"HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n\x03").unwrap();
+    for text in ["of_read", "about", "as_json", "UInt8", "String", "String"] {
         write_text(&mut out, text);
     }
     let uuid = format!("00000000-0000-0000-0000-{:012}", server + 1);
     let mut row = |of_read: u8, json: &str| {
-        write_text(&mut out, &uuid);
-        write_text(&mut out, "25.8.2.1");
         out.write_all(&[of_read]).unwrap();
+        write_text(&mut out, if of_read == u8::MAX { &uuid } else { "" });
         write_text(&mut out, json);
     };
+    row(u8::MAX, "25.8.2.1");
     row(0, "[1750000000000,[]]");
     for (at, table) in (0..).zip(TABLES) {
         row(1, &format!(r#"["shop","{table}","{at}","ReplicatedMergeTree","",""]"#));

@@ -6,6 +6,7 @@ use super::sql;
 use super::transport::connection::Connection;
 use super::transport::error::mutation_outcome;
 use super::transport::settings;
+use super::transport::sharing::SharedReads;
 use super::transport::{Answer, Endpoint};
 use futures::future::join_all;
 use publication_protocol::authority::control_table::{BINDING_KEY, ControlTableSeen};
@@ -16,11 +17,14 @@ use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::record::{RawRow, VersionedRow};
 use publication_protocol::types::identity::ServerUuid;
 use rand::TryRng as _;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// ClickHouse's default `max_query_size`.
 const DEFAULT_QUERY_BYTES_MAX: usize = 256 << 10;
+
+/// By the records' keys.
+static SHARED: SharedReads<String, Vec<StoredRow>> = SharedReads::new();
 
 /// The control table behind a connection.
 #[derive(Debug, Clone)]
@@ -34,15 +38,15 @@ impl Authority {
         Self { connection }
     }
 
-    /// `short` is a part of [`sql::record`]. If it gives no row, nothing says who answered, and the whole is read.
-    async fn stored(
+    /// Takes the answer to a part of [`sql::record`]. If that has no row, nothing says who answered, and the whole is read.
+    async fn seen(
         &self,
         endpoint: &Endpoint,
         key: &str,
-        short: fn(&str, &str) -> sql::Sql,
+        short: Result<(ServerUuid, Vec<StoredRow>), ReadFailure>,
     ) -> Result<(ServerUuid, Seen), ReadFailure> {
         let database = self.connection.control_database();
-        let (server, rows) = match self.connection.read::<StoredRow>(endpoint, &short(database, key)).await {
+        let (server, rows) = match short {
             Err(ReadFailure::Malformed) => {
                 self.connection.read(endpoint, &sql::record(database, key)).await?
             }
@@ -51,16 +55,34 @@ impl Authority {
         Ok((server, decode(rows, key, database)?))
     }
 
-    /// Like [`ControlTable::read_exact`], on whichever server the endpoint reaches.
+    /// The record and its control table, in a request that other passes may share.
+    async fn stored(&self, endpoint: &Endpoint, key: &str) -> Result<(ServerUuid, Seen), ReadFailure> {
+        let (connection, database) = (self.connection.as_ref(), self.connection.control_database());
+        let read = |keys: BTreeSet<String>| async move {
+            let query =
+                sql::records_and_control_table(database, &Vec::from_iter(keys.iter().map(String::as_str)));
+            connection.read(endpoint, &query).await
+        };
+        let found = SHARED.read((connection, endpoint), database, [key.to_owned()].into(), read).await;
+        let is_own =
+            |row: &&StoredRow| row.found != 1 || [key, BINDING_KEY].contains(&row.target_key.as_str());
+        self.seen(
+            endpoint,
+            key,
+            found.map(|(server, rows)| (server, rows.iter().filter(is_own).cloned().collect())),
+        )
+        .await
+    }
+
+    /// Like [`ControlTable::read_exact`], on whichever server the endpoint reaches. The read-back of a write shares no request (C-3).
     pub(super) async fn read_at(
         &self,
         endpoint: &Endpoint,
         key: &str,
     ) -> Option<(ServerUuid, Option<VersionedRow>)> {
-        self.stored(endpoint, key, sql::record_and_binding)
-            .await
-            .ok()
-            .map(|(server, seen)| (server, seen.row))
+        let query = sql::records_and_binding(self.connection.control_database(), &[key]);
+        let found = self.seen(endpoint, key, self.connection.read(endpoint, &query).await).await;
+        found.ok().map(|(server, seen)| (server, seen.row))
     }
 }
 
@@ -73,10 +95,7 @@ struct Seen {
 impl ControlTable for Authority {
     async fn read_all(&self, key: &str) -> AuthorityRead {
         let endpoints = self.connection.endpoints();
-        let answers = join_all(
-            endpoints.iter().map(|endpoint| self.stored(endpoint, key, sql::record_and_control_table)),
-        )
-        .await;
+        let answers = join_all(endpoints.iter().map(|endpoint| self.stored(endpoint, key))).await;
         let mut read = AuthorityRead::default();
         for (endpoint, answer) in endpoints.iter().zip(answers) {
             match answer {

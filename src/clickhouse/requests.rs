@@ -58,7 +58,7 @@ impl RequestTables {
     /// Of the replica at this index.
     pub(crate) fn at(connection: Connection, replica: usize) -> Option<Self> {
         let endpoint = connection.endpoints().get(replica)?.clone();
-        Some(Self { connection: Arc::new(connection.reusing_connections()), endpoint })
+        Some(Self { connection: Arc::new(connection.for_a_pass()), endpoint })
     }
 
     fn name(&self, table: &str) -> TableName {

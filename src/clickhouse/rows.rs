@@ -185,7 +185,7 @@ rows! {
     pub ColumnRow of "system.columns" { name: String }
     /// [`super::sql::system_column_type`]
     pub ColumnTypeRow of "system.columns" { kind: String }
-    /// [`super::sql::grants`]
+    /// [`super::sql::own_grants`]
     pub GrantRow of "system.grants" {
         grantee: String,
         own: u8,
@@ -196,11 +196,9 @@ rows! {
         is_partial_revoke: u8,
         wildcard: u8,
     }
-    /// [`super::sql::paths`]
-    pub PathRow of "system.replicas" { database: String, table: String, same: u8, below: u8 }
     /// [`super::sql::replica_sets`]
     pub ReplicaSetRow of "system.replicas" { table: String, replica_name: String, total_replicas: u64, replicas: Vec<String> }
-    /// [`super::sql::limits`]
+    /// `sql::session_limits` and `sql::server_limits`
     pub LimitRow of "system.settings" { of_server: u8, name: String, value: String, changed: u8 }
     /// [`super::sql::backlog`]
     pub BacklogRow of "system.distributed_ddl_queue" { entry: String, host: String, port: u16, status: String, age_s: u64 }

@@ -2,28 +2,42 @@
 //!
 //! A server spends about as long on a request as on two reads of a system table, and twice as long on a read in a scalar
 //! subquery. So reads that need no order are the branches of one UNION ALL, and their rows are sorted out here. Reads
-//! that begin at the same moment, as under `join`, need no order either, and share their request.
+//! that begin at the same moment, as under `join`, need no order either, and share their request. So do other passes that
+//! want the same branches for other names.
 
-use super::rows::rows;
+use super::rows::Read;
 use super::sql::{self, Inner, Sql};
 use super::transport::Endpoint;
-use super::transport::batch::{Answer, Waiting};
+use super::transport::batch::{Batches, Waiting};
 use super::transport::connection::Connection;
+use super::transport::sharing::SharedReads;
+use futures::FutureExt;
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::types::identity::ServerUuid;
 use publication_protocol::types::server_error::{
     TIMEOUT_EXCEEDED, TOO_MANY_ROWS_OR_BYTES, TOO_MANY_SIMULTANEOUS_QUERIES,
 };
 use serde::de::DeserializeOwned;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Instant;
 
-rows! {
-    /// [`sql::stacked`]
-    StackedRow of "the system tables" {
-        version: String,
-        of_read: u8,
-        as_json: String,
-    }
+/// A key is the position of a read and one of its names.
+static SHARED: SharedReads<(usize, String), Answer> = SharedReads::new();
+
+/// The reads that the futures of one pass begin together.
+pub(super) type StackBatches = Batches<Result<Stack, ReadFailure>>;
+
+/// [`sql::stacked`]
+#[derive(clickhouse::Row, serde::Deserialize)]
+struct StackedRow {
+    of_read: u8,
+    about: String,
+    as_json: String,
+}
+
+impl Read for StackedRow {
+    const OF: &'static str = "the system tables";
 }
 
 /// Parses the rows of one read as they arrive, because their text from all servers at once would take too much memory.
@@ -40,40 +54,40 @@ impl LargeRead for () {
     fn take_in(&mut self, _: &str) {}
 }
 
-/// The rows that have arrived, by their read.
+/// The rows that have arrived.
 #[derive(Default)]
-struct Sorted<L> {
-    version: String,
-    reads: Vec<Vec<String>>,
+struct Arrived<L> {
+    rows: Vec<StackedRow>,
     large: L,
 }
 
-impl<L: LargeRead> Extend<StackedRow> for Sorted<L> {
+impl<L: LargeRead> Extend<StackedRow> for Arrived<L> {
     fn extend<I: IntoIterator<Item = StackedRow>>(&mut self, rows: I) {
         for row in rows {
-            self.version = row.version;
-            let (at, lines) = (usize::from(row.of_read), row.as_json.split('\n'));
             if L::AT == Some(row.of_read) {
-                lines.for_each(|line| self.large.take_in(line));
+                row.as_json.split('\n').for_each(|line| self.large.take_in(line));
             } else {
-                self.reads.resize(self.reads.len().max(at + 1), Vec::new());
-                self.reads[at].extend(lines.map(str::to_owned));
+                self.rows.push(row);
             }
         }
     }
+}
+
+/// What one server has answered to one request.
+struct Answer {
+    version: String,
+    sent: Instant,
+    rows: Vec<StackedRow>,
 }
 
 /// What one server answered to each read.
 pub(super) struct Stack {
     pub(super) server: ServerUuid,
     pub(super) version: String,
-    reads: VecDeque<Vec<String>>,
-}
-
-impl From<Answer> for Stack {
-    fn from(Answer { server, version, reads }: Answer) -> Self {
-        Self { server, version, reads: reads.into() }
-    }
+    /// When the request began. The caller may have waited for its turn before.
+    pub(super) sent: Instant,
+    /// Each read, with the answer that has its rows and its position in there.
+    reads: VecDeque<(Inner, Arc<Answer>, usize)>,
 }
 
 impl Stack {
@@ -86,7 +100,7 @@ impl Stack {
         let (batch, answer) = connection.batches.join(endpoint.label(), reads).await;
         send_together(connection, endpoint, batch).await;
         match answer.await {
-            Ok(answer) => answer.map(Self::from),
+            Ok(answer) => answer,
             Err(_) => Ok(Self::read_with::<()>(connection, endpoint, reads).await?.0),
         }
     }
@@ -97,17 +111,17 @@ impl Stack {
         endpoint: &Endpoint,
         reads: &[Inner],
     ) -> Result<(Self, L), ReadFailure> {
-        let read =
-            |sql: Sql| async move { connection.read_into::<StackedRow, Sorted<L>>(endpoint, &sql).await };
-        let (server, mut sorted) = match read(sql::stacked(reads)).await {
-            // An answer without rows does not say whose it is (B-2), and a profile may allow only few rows.
-            Err(ReadFailure::Malformed | ReadFailure::NoAnswer(Silence::Server(TOO_MANY_ROWS_OR_BYTES))) => {
-                read(sql::stacked_in_one_row_each(reads)).await?
-            }
-            found => found?,
-        };
-        sorted.reads.resize(reads.len(), Vec::new());
-        Ok((Self { server, version: sorted.version, reads: sorted.reads.into() }, sorted.large))
+        let (server, answer, large) = request(connection, endpoint, reads).await?;
+        Ok((Self::of(&server, &Arc::new(answer), reads.iter().enumerate()), large))
+    }
+
+    fn of<'a>(
+        server: &ServerUuid,
+        answer: &Arc<Answer>,
+        reads: impl Iterator<Item = (usize, &'a Inner)>,
+    ) -> Self {
+        let reads = reads.map(|(at, read)| (read.clone(), Arc::clone(answer), at)).collect();
+        Self { server: server.clone(), version: answer.version.clone(), sent: answer.sent, reads }
     }
 
     /// The reads of both, this one's first.
@@ -118,29 +132,66 @@ impl Stack {
 
     /// The rows of the next read, or none after the last. Columns are matched by position.
     pub(super) fn rows<T: DeserializeOwned>(&mut self) -> Result<Vec<T>, ReadFailure> {
-        let rows = self.reads.pop_front().unwrap_or_default();
-        rows.iter().map(|row| serde_json::from_str(row).map_err(|_| ReadFailure::Malformed)).collect()
+        let Some((read, answer, at)) = self.reads.pop_front() else { return Ok(Vec::new()) };
+        let own = answer.rows.iter().filter(|row| usize::from(row.of_read) == at && read.wants(&row.about));
+        let lines = own.flat_map(|row| row.as_json.split('\n'));
+        lines.map(|line| serde_json::from_str(line).map_err(|_| ReadFailure::Malformed)).collect()
     }
 }
 
-/// Sends the reads of several callers in one request. A caller that is alone gets no answer, and neither do those of a request that
-/// the server refuses, so that each then learns whether its own reads were the cause.
-async fn send_together(connection: &Connection, endpoint: &Endpoint, batch: Vec<Waiting>) {
-    if batch.len() < 2 {
+async fn request<L: LargeRead>(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    reads: &[Inner],
+) -> Result<(ServerUuid, Answer, L), ReadFailure> {
+    let read = |sql: Sql| async move { connection.read_into::<StackedRow, Arrived<L>>(endpoint, &sql).await };
+    let sent = Instant::now();
+    let Arrived { rows, large } = match read(sql::stacked(reads)).await {
+        // A profile may allow only few rows.
+        Err(ReadFailure::NoAnswer(Silence::Server(TOO_MANY_ROWS_OR_BYTES))) => {
+            read(sql::stacked_in_few_rows(reads)).await?
+        }
+        found => found?,
+    };
+    let identity = rows.iter().find(|row| row.of_read == sql::OF_THE_SERVER).ok_or(ReadFailure::Malformed)?;
+    let server = connection.answered_by(endpoint, &identity.about)?;
+    Ok((server, Answer { version: identity.as_json.clone(), sent, rows }, large))
+}
+
+/// Sends the reads of several callers in one request, with one branch for each kind. If the server refuses it, the callers get no
+/// answer, so that each then learns whether its own reads were the cause.
+async fn send_together(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    batch: Vec<Waiting<Result<Stack, ReadFailure>>>,
+) {
+    let all = || batch.iter().flat_map(|caller| caller.reads.iter());
+    let mut kinds = Vec::from_iter(all().cloned());
+    kinds.sort_by(|one, other| one.kind().cmp(&other.kind()));
+    kinds.dedup_by(|one, other| one.kind() == other.kind());
+    if kinds.is_empty() {
         return;
     }
-    let reads = Vec::from_iter(batch.iter().flat_map(|it| it.reads.iter().cloned()));
-    let mut found = Stack::read_with::<()>(connection, endpoint, &reads).await;
+    let position = |read: &Inner| kinds.partition_point(|other| other.kind() < read.kind());
+    let keys = all().flat_map(|read| read.names.iter().map(|name| (position(read), name.clone()))).collect();
+    let read = |keys: BTreeSet<(usize, String)>| {
+        let mut reads = kinds.clone();
+        keys.into_iter().for_each(|(at, name)| _ = reads[at].names.insert(name));
+        async move {
+            request::<()>(connection, endpoint, &reads).await.map(|(server, answer, ())| (server, answer))
+        }
+        .boxed()
+    };
+    let kind = format!("{:?}", Vec::from_iter(kinds.iter().map(Inner::kind)));
+    let found = SHARED.read((connection, endpoint), &kind, keys, read).await;
+    if batch.len() > 1 && found.as_ref().is_err_and(|failure| is_worth_splitting(*failure)) {
+        return;
+    }
     for Waiting { reads, answer, .. } in batch {
-        let own = match &mut found {
-            Ok((Stack { server, version, reads: rows }, ())) => Ok(Answer {
-                server: server.clone(),
-                version: version.clone(),
-                reads: rows.drain(..reads.len()).collect(),
-            }),
-            Err(failure) if is_worth_splitting(*failure) => return,
-            Err(failure) => Err(*failure),
-        };
+        let own = found
+            .as_ref()
+            .map_err(|failure| *failure)
+            .map(|(server, found)| Stack::of(server, found, reads.iter().map(|read| (position(read), read))));
         // The caller may have been dropped meanwhile.
         let _ = answer.send(own);
     }

@@ -27,11 +27,13 @@ const WITHIN: Duration = Duration::from_secs(10);
 /// Between tries to keep one.
 const PAUSES: [Duration; 3] = [Duration::from_millis(300), Duration::from_secs(1), Duration::from_secs(4)];
 
+type Labels = BTreeMap<String, String>;
+
 /// Writes receipts, as many as each PublicationCluster asks to keep.
 pub(crate) struct ReceiptStore {
     client: Client,
     clusters: Store<PublicationCluster>,
-    lists: Lists,
+    turns: Turns,
     /// Why the API server has refused the last receipt of each PublicationCluster, by its UID (O-3).
     refusals: Mutex<HashMap<String, Finding>>,
     /// Has a cluster's status written again.
@@ -44,7 +46,7 @@ impl ReceiptStore {
         clusters: Store<PublicationCluster>,
         wake: impl Fn(ObjectRef<PublicationCluster>) + Send + Sync + 'static,
     ) -> Self {
-        Self { client, clusters, lists: Lists::default(), refusals: Mutex::default(), wake: Box::new(wake) }
+        Self { client, clusters, turns: Turns::default(), refusals: Mutex::default(), wake: Box::new(wake) }
     }
 
     pub(crate) fn refusal(&self, cluster_uid: &str) -> Option<Finding> {
@@ -87,22 +89,56 @@ impl ReceiptStore {
         let max = found.spec.history.receipts_max;
         let Some(max) = usize::try_from(max).ok().filter(|max| *max > 0) else { return Ok(()) };
         let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), namespace);
-        let list = self.lists.of(namespace, cluster);
-        let _one_at_a_time = list.lock().await;
-        let result = put(&maps, (cluster, &inherited_labels(found.as_ref())), max, scene).await;
+        let (own, labels) = (name(&scene.stored.record.operation), inherited_labels(found.as_ref()));
+        // The receipt first, then the list, which says what is over the limit: whoever dies between the two does both again.
+        let result = async {
+            let receipt = self.turns.of(namespace, &own);
+            let _one_at_a_time = receipt.writing.lock().await;
+            put(&maps, &labels, scene).await?;
+            self.turns.of(namespace, &list_name(cluster)).add(own, &maps, (cluster, &labels), max).await
+        }
+        .await;
         self.note(&found, &result);
         result
     }
 }
 
-/// The list of each PublicationCluster is written by one pass at a time.
+/// Each ConfigMap is written by one pass at a time.
 #[derive(Debug, Default)]
-struct Lists(Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>);
+struct Turns(Mutex<HashMap<String, Arc<Turn>>>);
 
-impl Lists {
-    fn of(&self, namespace: &str, cluster: &str) -> Arc<tokio::sync::Mutex<()>> {
+#[derive(Debug, Default)]
+struct Turn {
+    writing: tokio::sync::Mutex<()>,
+    /// For a list: the receipts that wait to be added.
+    unlisted: Mutex<Vec<String>>,
+}
+
+impl Turns {
+    fn of(&self, namespace: &str, map: &str) -> Arc<Turn> {
         let mut all = self.0.lock();
-        Arc::clone(all.entry(format!("{namespace}/{cluster}")).or_default())
+        all.retain(|_, turn| Arc::strong_count(turn) > 1);
+        Arc::clone(all.entry(format!("{namespace}/{map}")).or_default())
+    }
+}
+
+impl Turn {
+    /// Adds a receipt to the list, together with all others that wait.
+    async fn add(
+        &self,
+        own: String,
+        maps: &Api<ConfigMap>,
+        cluster: (&str, &Labels),
+        max: usize,
+    ) -> kube::Result<()> {
+        self.unlisted.lock().push(own);
+        let _one_at_a_time = self.writing.lock().await;
+        let new = self.unlisted.lock().clone();
+        if !new.is_empty() {
+            put_into_list(maps, cluster, max, &new).await?;
+            self.unlisted.lock().drain(..new.len());
+        }
+        Ok(())
     }
 }
 
@@ -143,28 +179,43 @@ where
     }
 }
 
-/// The receipt first, then the list, which says what is over the limit: whoever dies between the two does both again.
-async fn put(
+async fn apply(
     maps: &Api<ConfigMap>,
-    (cluster, labels): (&str, &BTreeMap<String, String>),
-    max: usize,
-    scene: Scene<'_>,
+    name: &str,
+    labels: &Labels,
+    mut map: serde_json::Value,
 ) -> kube::Result<()> {
+    labels.iter().for_each(|(key, value)| map["metadata"]["labels"][key] = value.as_str().into());
+    maps.patch(name, &PatchParams::apply(MANAGER).force(), &Patch::Apply(map)).await.map(drop)
+}
+
+async fn put(maps: &Api<ConfigMap>, labels: &Labels, scene: Scene<'_>) -> kube::Result<()> {
     let own = name(&scene.stored.record.operation);
     let earlier = maps.get_opt(&own).await?;
     let earlier = earlier.as_ref().and_then(document);
     let receipt = of(scene, earlier.as_ref());
-    let params = PatchParams::apply(MANAGER).force();
-    let labelled = |mut map: serde_json::Value| {
-        labels.iter().for_each(|(key, value)| map["metadata"]["labels"][key] = value.as_str().into());
-        Patch::Apply(map)
-    };
     if earlier.as_ref() != Some(&receipt) {
-        maps.patch(&own, &params, &labelled(config_map(&receipt))).await?;
+        apply(maps, &own, labels, config_map(&receipt)).await?;
     }
+    Ok(())
+}
+
+/// It also deletes the receipts that are then over the limit.
+async fn put_into_list(
+    maps: &Api<ConfigMap>,
+    (cluster, labels): (&str, &Labels),
+    max: usize,
+    new: &[String],
+) -> kube::Result<()> {
     let before = maps.get_opt(&list_name(cluster)).await?;
     let listed = listed(before.as_ref());
-    let (names, dropped) = with(listed.clone(), &own, max);
+    let (mut names, mut dropped) = (listed.clone(), Vec::new());
+    for name in new {
+        let (kept, over) = with(names, name, max);
+        names = kept;
+        dropped.extend(over);
+    }
+    dropped.retain(|old| !names.contains(old));
     for old in &dropped {
         match maps.delete(old, &DeleteParams::default()).await {
             // Somebody was tidier.
@@ -174,8 +225,7 @@ async fn put(
         }
     }
     if names != listed {
-        let next = list(cluster, &names, before.as_ref());
-        maps.patch(&list_name(cluster), &params, &labelled(next)).await?;
+        apply(maps, &list_name(cluster), labels, list(cluster, &names, before.as_ref())).await?;
     }
     Ok(())
 }

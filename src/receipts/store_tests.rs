@@ -116,13 +116,9 @@ fn name_of(operation: u8) -> String {
 }
 
 async fn keep_one(maps: &Maps, stored: &StoredRecord, max: usize) -> kube::Result<()> {
-    put(
-        &maps.api(),
-        ("analytics", &BTreeMap::new()),
-        max,
-        Scene::of_stored(stored, "platform/analytics".into(), "0.1.0", 9),
-    )
-    .await
+    let (maps, labels) = (&maps.api(), BTreeMap::new());
+    put(maps, &labels, Scene::of_stored(stored, "platform/analytics".into(), "0.1.0", 9)).await?;
+    put_into_list(maps, ("analytics", &labels), max, &[name(&stored.record.operation)]).await
 }
 
 /// The receipt is there before the list names it, and none is listed but through that list.

@@ -92,6 +92,10 @@ pub trait Catalog {
     fn preflight(&self, ask: &PreflightAsk) -> impl Future<Output = PreflightAnswer> + Send;
     /// N-2, N-3: the writes in flight, each replica at its own endpoint.
     fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send;
+    /// [`Self::activity`] for a caller that waits for the writes under way. It may lack `holding` and `just_written`.
+    fn running_writes(&self) -> impl Future<Output = ActivityAnswer> + Send {
+        self.activity()
+    }
     /// P-5: where the candidate's rows belong, on each replica.
     fn layouts(&self, ask: &LayoutAsk) -> impl Future<Output = LayoutAnswer> + Send;
     /// P-5: runs each scan on its server.

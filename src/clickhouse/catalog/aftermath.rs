@@ -2,7 +2,8 @@
 //!
 //! Both can be repeated at will, so they need no permit and leave nothing in the record.
 
-use crate::clickhouse::rows::{DefinitionRow, rows};
+use crate::clickhouse::rows::DefinitionRow;
+use crate::clickhouse::sql::Inner;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::{Answer, Endpoint, settings};
@@ -52,22 +53,14 @@ impl DictionaryRow {
     }
 }
 
-rows! {
-    /// [`sql::uncovered_policies`]
-    UncoveredRow of "system.row_policies" {
-        short_name: String,
-        to_all: u8,
-        listed: Vec<String>,
-    }
-    /// [`sql::retained_sizes`]
-    SizeRow of "system.parts" {
-        table: String,
-        whole: u64,
-        whole_max: u64,
-        largest: u64,
-        largest_max: u64,
-        unaudited: u8,
-    }
+/// [`sql::policies`]
+#[derive(Deserialize)]
+struct PolicyRow {
+    table: String,
+    short_name: String,
+    hides_rows: u8,
+    to_all: u8,
+    listed: Vec<String>,
 }
 
 /// What is left to do, with the endpoints that each finding concerns. Those about a dictionary with old rows are no warnings.
@@ -186,9 +179,14 @@ async fn policies(
     target: &TableName,
     retained: &str,
 ) -> Result<Vec<String>, ReadFailure> {
-    let rows: Vec<UncoveredRow> =
-        Stack::read(connection, endpoint, &[sql::uncovered_policies(target, retained)]).await?.rows()?;
-    let text = |row: UncoveredRow| {
+    let read = [sql::policies(&target.database, &[&target.table, retained])];
+    let rows: Vec<PolicyRow> = Stack::read(connection, endpoint, &read).await?.rows()?;
+    let is_uncovered = |row: &&PolicyRow| {
+        let has_namesake =
+            rows.iter().any(|other| other.table == retained && other.short_name == row.short_name);
+        row.hides_rows != 0 && !has_namesake && (row.to_all != 0 || !row.listed.is_empty())
+    };
+    let text = |row: &PolicyRow| {
         let mut to: Vec<String> = row.listed.iter().map(|name| identifier(name)).collect();
         if row.to_all != 0 {
             // A rollback counts the table's rows.
@@ -203,26 +201,39 @@ async fn policies(
             to.join(", ")
         )
     };
-    Ok(rows.into_iter().filter(|row| row.to_all != 0 || !row.listed.is_empty()).map(text).collect())
+    Ok(rows.iter().filter(is_uncovered).map(text).collect())
 }
 
 /// [`publication_protocol::driver::ports::Catalog::retained_sizes`]
 pub(super) async fn retained_sizes(connection: &Connection, database: &str, target: &str) -> RetainedSizes {
-    let (read, endpoints) = (sql::retained_sizes(database, target).here(), connection.endpoints());
-    let found =
-        join_all(endpoints.iter().map(|endpoint| connection.read_any::<SizeRow>(endpoint, &read))).await;
+    let reads = &sql::retained_sizes(database, target);
+    let (tables, failures) = connection.at_each(|endpoint| sizes_at(connection, endpoint, reads)).await;
     let mut sizes = RetainedSizes::default();
-    for (endpoint, rows) in endpoints.iter().zip(found) {
-        let label = endpoint.label().to_owned();
-        match rows {
-            Ok(rows) => sizes.tables.extend(rows.into_iter().map(|row| {
-                let mut size = RetainedSize::default();
-                (size.endpoint, size.table, size.unaudited) = (label.clone(), row.table, row.unaudited != 0);
-                (size.whole, size.partition) = ((row.whole, row.whole_max), (row.largest, row.largest_max));
-                size
-            })),
-            Err(failure) => sizes.failures.push((label, failure)),
-        }
-    }
+    (sizes.tables, sizes.failures) = (tables.concat(), failures);
     sizes
+}
+
+async fn sizes_at(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    reads: &[Inner],
+) -> Result<Vec<RetainedSize>, ReadFailure> {
+    let mut stack = Stack::read(connection, endpoint, reads).await?;
+    let tables: Vec<(String, u64, u64)> = stack.rows()?;
+    let unaudited: Vec<(String,)> = stack.rows()?;
+    // The profile's value comes first, and counts before the server's.
+    let limits: Vec<(String, String)> = [stack.rows()?, stack.rows()?].concat();
+    let limit = |setting: &str| {
+        let mut values = limits.iter().filter(|(name, _)| name == setting);
+        values.find_map(|(_, value)| value.parse::<u64>().ok()).unwrap_or_default()
+    };
+    let sized = |(table, whole, largest): (String, u64, u64)| {
+        let mut size = RetainedSize::default();
+        size.unaudited = unaudited.iter().any(|(name,)| *name == table);
+        (size.endpoint, size.table) = (endpoint.label().to_owned(), table);
+        size.whole = (whole, limit("max_table_size_to_drop"));
+        size.partition = (largest, limit("max_partition_size_to_drop"));
+        size
+    };
+    Ok(tables.into_iter().map(sized).collect())
 }

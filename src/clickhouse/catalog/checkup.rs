@@ -76,8 +76,7 @@ pub(crate) async fn replicas(connection: &Connection) -> Vec<ReplicaRow> {
 
 /// What the servers that answer show without a definition, and whether each is a view of the server itself.
 pub(crate) async fn empty_definitions(connection: &Connection) -> Vec<(TableName, bool)> {
-    // The second read always has a row, which says who answers.
-    let reads = &[sql::empty_definitions(), sql::identity()];
+    let reads = &[sql::empty_definitions()];
     let read = |endpoint| async move { Stack::read(connection, endpoint, reads).await?.rows::<(_, _, u8)>() };
     let (rows, _) = connection.at_each(read).await;
     let named = |(database, table, is_built_in)| (TableName { database, table }, is_built_in != 0);

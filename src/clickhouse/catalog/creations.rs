@@ -1,13 +1,20 @@
 //! reads when a target and its candidate were created and last written to.
 
-use crate::clickhouse::sql::creations::reads;
+use crate::clickhouse::sql::creations as sql;
 use crate::clickhouse::stack::Stack;
+use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::admission::age::{Creation, Creations};
 use publication_protocol::admission::writes::{LastWrite, MutationEnd, Numbering};
 use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::identity::RETIRED_INFIX;
 use serde::Deserialize;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Instant;
+
+/// X-5 refuses most older ones anyway, and each takes room in the record.
+const SIBLINGS_MAX: usize = 100;
 
 #[derive(Deserialize)]
 struct Defined {
@@ -15,8 +22,6 @@ struct Defined {
     uuid: String,
     seconds: i64,
     server_started: i64,
-    /// Otherwise it is a sibling.
-    is_asked: bool,
 }
 
 #[derive(Deserialize)]
@@ -28,8 +33,8 @@ struct Partition {
     seconds: i64,
     oldest_active_seconds: Option<i64>,
     part_block: i64,
-    has_rows: bool,
-    has_outdated_rows: bool,
+    rows: u64,
+    outdated_rows: u64,
 }
 
 /// The mutations of a partition.
@@ -68,6 +73,7 @@ struct ReplicaRow {
     path: String,
     ensemble: String,
     name: String,
+    replica_path: String,
 }
 
 /// What one replica shows of one table.
@@ -154,8 +160,10 @@ impl Table<'_> {
             block: parts.get(id).map_or(-1, |it| it.block),
             seconds: parts.get(id).map_or(0, |it| it.seconds),
             part_block: parts.get(id).map_or(-1, |it| it.part_block),
-            has_rows: parts.get(id).is_some_and(|it| it.has_rows),
-            has_outdated_rows: parts.get(id).is_some_and(|part| part.has_outdated_rows),
+            has_rows: parts.get(id).is_some_and(|part| part.rows > 0),
+            has_outdated_rows: parts
+                .get(id)
+                .is_some_and(|part| part.outdated_rows > 0 && !id.starts_with("patch-")),
             is_mutating: mutations_of(id).is_some_and(|its| its.block > 0),
             mutation_end: end
                 .filter(|_| mutations_of(id).is_some_and(|its| Some(&its.last_done) == last_done)),
@@ -167,8 +175,10 @@ impl Table<'_> {
 }
 
 pub(super) async fn read(connection: &Connection, database: &str, tables: &[&str]) -> Creations {
-    let reads = &reads(database, tables);
-    let one = |endpoint| async move { of_replica(Stack::read(connection, endpoint, reads).await?) };
+    let one = |endpoint| async move {
+        let found = Tables::read(connection, endpoint, database, tables).await?;
+        Ok(found.last_writes(connection, endpoint).await?.0)
+    };
     let (replicas, failures) = connection.at_each(one).await;
     of_all(replicas, failures)
 }
@@ -183,10 +193,59 @@ pub(super) fn of_all(replicas: Vec<Creations>, failures: Vec<(String, ReadFailur
     all
 }
 
-/// Takes the rows of [`reads`].
-pub(super) fn of_replica(mut stack: Stack) -> Result<Creations, ReadFailure> {
-    let tables: Vec<Defined> = stack.rows()?;
-    let replicas: Vec<ReplicaRow> = stack.rows()?;
+/// What one replica shows of the tables that a write does not change.
+pub(super) struct Tables<'a> {
+    database: &'a str,
+    names: &'a [&'a str],
+    /// The tables whose names begin with the target's.
+    family: Vec<Defined>,
+    replicas: Vec<ReplicaRow>,
+}
+
+impl<'a> Tables<'a> {
+    pub(super) async fn read(
+        connection: &Connection,
+        endpoint: &Endpoint,
+        database: &'a str,
+        names: &'a [&'a str],
+    ) -> Result<Self, ReadFailure> {
+        let mut stack = Stack::read(connection, endpoint, &sql::of_tables(database, names)).await?;
+        Ok(Self { database, names, family: stack.rows()?, replicas: stack.rows()? })
+    }
+
+    /// Reads the rest. Also gives the time at which that request was sent.
+    pub(super) async fn last_writes(
+        self,
+        connection: &Connection,
+        endpoint: &Endpoint,
+    ) -> Result<(Creations, Instant), ReadFailure> {
+        // `system.zookeeper` shows the default ensemble only.
+        let shown = self.replicas.iter().filter(|replica| replica.ensemble == "default");
+        let paths = Vec::from_iter(shown.flat_map(|ReplicaRow { path, replica_path, .. }| {
+            [path.clone(), format!("{path}/block_numbers"), format!("{path}/log"), replica_path.clone()]
+        }));
+        let mut reads = Vec::from(sql::of_parts(self.database, self.names));
+        reads.extend((!paths.is_empty()).then(|| sql::of_nodes(&paths)));
+        let stack = Stack::read(connection, endpoint, &reads).await?;
+        let sent = stack.sent;
+        Ok((of_replica(self, stack)?, sent))
+    }
+}
+
+/// The UUIDs of the newest tables that are named like candidates of the target.
+fn siblings(target: &str, mut others: Vec<Defined>) -> impl Iterator<Item = String> {
+    let is_sibling = |rest: &str| rest.starts_with("__") && !rest.starts_with(RETIRED_INFIX);
+    others.retain(|table| table.name.strip_prefix(target).is_some_and(is_sibling));
+    others.sort_by_key(|table| Reverse(table.seconds));
+    others.into_iter().take(SIBLINGS_MAX).map(|table| table.uuid)
+}
+
+fn of_replica(
+    Tables { names, family, replicas, .. }: Tables<'_>,
+    mut stack: Stack,
+) -> Result<Creations, ReadFailure> {
+    let (tables, others): (Vec<_>, Vec<_>) =
+        family.into_iter().partition(|table| names.contains(&table.name.as_str()));
     let mut partitions: Vec<Partition> = stack.rows()?;
     let mutations: Vec<Mutation> = stack.rows()?;
     for mutation in &mutations {
@@ -203,12 +262,9 @@ pub(super) fn of_replica(mut stack: Stack) -> Result<Creations, ReadFailure> {
     let own_entries =
         nodes.iter().flat_map(|node| replicas.iter().filter_map(|it| node.keeper_ahead.get(&it.name)));
     let keeper_ahead = own_entries.max().copied();
-    let mut found = Creations::default();
-    for Defined { name, uuid, seconds: defined_seconds, server_started, is_asked } in tables {
-        if !is_asked {
-            found.siblings.insert(uuid);
-            continue;
-        }
+    let mut found =
+        Creations { siblings: siblings(sql::target_of(names), others).collect(), ..Creations::default() };
+    for Defined { name, uuid, seconds: defined_seconds, server_started } in tables {
         let replica = replicas.iter().find(|it| it.table == name);
         let table = Table {
             group: replica.map_or_else(|| format!("{}{uuid}", stack.server), |it| it.path.clone()),

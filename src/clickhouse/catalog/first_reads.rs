@@ -1,5 +1,7 @@
 //! Makes the reads with which admission and the last check begin, in as few requests as their order allows.
 
+use super::activity::Extent;
+use super::creations::Tables;
 use super::replicas::{self, Depth};
 use super::{ReplicaCatalog, activity, creations};
 use crate::clickhouse::rows::CountRow;
@@ -23,7 +25,7 @@ impl ReplicaCatalog {
     /// Reads the running writes, then the tables, and then their rows together with their last writes.
     pub(super) async fn in_order(&self, ask: &ReplicasAsk, extra: &ExtraReads) -> FirstReads {
         let mut found =
-            FirstReads { activity: self.activity_if_wanted(extra).await, ..FirstReads::default() };
+            FirstReads { activity: self.activity_if_wanted(ask, extra).await, ..FirstReads::default() };
         if !extra.creations {
             found.replicas = self.replicas(ask).await;
             return found;
@@ -38,28 +40,24 @@ impl ReplicaCatalog {
         found
     }
 
-    /// Also gives the time at which the last writes were asked for. If they cannot be read, a read of their own will say why.
+    /// Also gives the time at which the read of the last writes was sent. If they cannot be read, a read of their own will say why.
     async fn with_last_writes(
         &self,
         endpoint: &Endpoint,
         ask: &ReplicasAsk,
     ) -> Result<(ReplicaAnswer, Option<(Creations, Instant)>), ReadFailure> {
-        let reads = sql::creations::reads(&ask.database, &replicas::names(ask));
-        let (of_tables, of_writes) = reads.split_at(2);
+        let names = replicas::names(ask);
         let (look, tables) = join!(
             replicas::look(&self.connection, endpoint, ask, Depth::Whole),
-            Stack::read(&self.connection, endpoint, of_tables),
+            Tables::read(&self.connection, endpoint, &ask.database, &names),
         );
-        let (look, asked) = (look?.1, Instant::now());
-        let (counts, writes) = join!(
-            self.count_in_stack(endpoint, ask, false),
-            Stack::read(&self.connection, endpoint, of_writes)
-        );
-        let written = tables.and_then(|tables| creations::of_replica(tables.then(writes?)));
-        Ok((self.replica(endpoint, ask, look, &counts?).await?, written.ok().map(|it| (it, asked))))
+        let look = look?.1;
+        let writes = async { tables?.last_writes(&self.connection, endpoint).await };
+        let (counts, written) = join!(self.count_at(endpoint, ask, false), writes);
+        Ok((self.replica(endpoint, ask, look, &counts?).await?, written.ok()))
     }
 
-    /// Reads all of that and the preflight, with one request for each server.
+    /// Reads all of that and the preflight, side by side.
     pub(super) async fn all_at_once(
         &self,
         ask: &ReplicasAsk,
@@ -67,7 +65,7 @@ impl ReplicaCatalog {
         preflight: &PreflightAsk,
     ) -> FirstReads {
         let (activity, (replicas, failures), creations, preflight) = join!(
-            self.activity_if_wanted(extra),
+            self.activity_if_wanted(ask, extra),
             self.connection.at_each(|endpoint| self.counted_at_once(endpoint, ask, extra)),
             self.creations_if_wanted(ask, extra),
             self.read_preflight(preflight),
@@ -88,12 +86,12 @@ impl ReplicaCatalog {
     ) -> Result<ReplicaAnswer, ReadFailure> {
         let (look, counts) = join!(
             replicas::look(&self.connection, endpoint, ask, Depth::Whole),
-            self.count_in_stack(endpoint, ask, extra.stored_rows),
+            self.count_at(endpoint, ask, extra.stored_rows),
         );
         self.replica(endpoint, ask, look?.1, &counts?).await
     }
 
-    async fn count_in_stack(
+    async fn count_at(
         &self,
         endpoint: &Endpoint,
         ask: &ReplicasAsk,
@@ -102,23 +100,21 @@ impl ReplicaCatalog {
         let name = ask.count_of.as_deref().unwrap_or_default();
         if stored_rows {
             let reads = [sql::stored_rows(&ask.database, &replicas::names(ask))];
-            let of_each =
-                Stack::read(&self.connection, endpoint, &reads).await?.rows::<(CountRow, (String,))>()?;
-            return Ok(of_each
-                .into_iter()
-                .filter(|(_, (table,))| table == name)
-                .map(|(count, _)| count)
-                .collect());
+            let mut stack = Stack::read(&self.connection, endpoint, &reads).await?;
+            let own = stack.rows::<(String, u64)>()?.into_iter().filter(|(table, _)| table == name);
+            return Ok(own.map(|(_, rows)| CountRow { server: stack.server.to_string(), rows }).collect());
         }
-        match Stack::read(&self.connection, endpoint, &[sql::count(&ask.database, name)]).await {
+        // The table may be slow or missing, so its count shares no request.
+        match self.connection.read(endpoint, &sql::count(&ask.database, name).here()).await {
             // The look says which table is missing.
             Err(ReadFailure::NoTable) => Ok(Vec::new()),
-            counted => counted?.rows(),
+            counted => Ok(counted?.1),
         }
     }
 
-    async fn activity_if_wanted(&self, extra: &ExtraReads) -> Option<ActivityAnswer> {
-        OptionFuture::from(extra.activity.then(|| activity::read(&self.connection))).await
+    async fn activity_if_wanted(&self, ask: &ReplicasAsk, extra: &ExtraReads) -> Option<ActivityAnswer> {
+        let extent = Extent::Tables { database: &ask.database, names: &replicas::names(ask) };
+        OptionFuture::from(extra.activity.then(|| activity::read(&self.connection, extent))).await
     }
 
     async fn creations_if_wanted(&self, ask: &ReplicasAsk, extra: &ExtraReads) -> Option<Creations> {

@@ -1,7 +1,7 @@
 //! finds the servers without the logs that show deletions from a table that is not replicated, before a load needs them.
 
 use crate::clickhouse::ddl::local::flush_logs;
-use crate::clickhouse::sql::{self, Inner, logs};
+use crate::clickhouse::sql::{Inner, logs};
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
@@ -45,6 +45,5 @@ async fn rows<T: DeserializeOwned>(
     endpoint: &Endpoint,
     read: Inner,
 ) -> Result<Vec<T>, ReadFailure> {
-    // The second read always has a row, which says who answers.
-    Stack::read(connection, endpoint, &[read, sql::identity()]).await?.rows()
+    Stack::read(connection, endpoint, &[read]).await?.rows()
 }

@@ -9,6 +9,7 @@ use publication_protocol::admission::lost_inserts::{Client, LostInserts, LostIns
 use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::types::server_error::ACCESS_DENIED;
+use std::time::Instant;
 
 pub(super) async fn read(connection: &Connection, ask: &LostInsertsAsk) -> LostInserts {
     let (servers, failures) = connection.at_each(|endpoint| of_server(connection, endpoint, ask)).await;
@@ -21,13 +22,17 @@ async fn of_server(
     endpoint: &Endpoint,
     ask: &LostInsertsAsk,
 ) -> Result<Option<Vec<Client>>, ReadFailure> {
-    let mut errors = Stack::read(connection, endpoint, &[logged::uuid_mismatches(ask)]).await?;
-    let (may_have_failed, names_old_table): (bool, bool) =
+    let asked = Instant::now();
+    let mut errors = Stack::read(connection, endpoint, &[logged::uuid_mismatches()]).await?;
+    let (uptime, mut failed): (i64, Vec<(i64, Vec<String>)>) =
         errors.rows()?.pop().ok_or(ReadFailure::Malformed)?;
-    if !may_have_failed {
+    let swap_age = (ask.age_seconds + asked.elapsed().as_secs()).cast_signed();
+    failed.retain(|(age, _)| *age <= swap_age);
+    if failed.is_empty() && uptime > swap_age {
         return Ok(None);
     }
     // Without a log, the server's last error is all that tells.
+    let names_old_table = failed.iter().flat_map(|(_, uuids)| uuids).any(|uuid| ask.old_uuids.contains(uuid));
     let unlogged = names_old_table.then(Vec::new);
     match flush_logs(connection, endpoint, "query_log").await {
         LocalOutcome::Done => {}

@@ -327,7 +327,11 @@ impl Catalog for ReplicaCatalog {
     }
 
     async fn activity(&self) -> ActivityAnswer {
-        activity::read(&self.connection).await
+        activity::read(&self.connection, activity::Extent::All).await
+    }
+
+    async fn running_writes(&self) -> ActivityAnswer {
+        activity::read(&self.connection, activity::Extent::Running).await
     }
 
     async fn database(&self, ask: &DatabaseAsk) -> DatabaseAnswer {

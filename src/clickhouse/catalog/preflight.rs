@@ -26,6 +26,7 @@ use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::RETIRED_INFIX;
 use std::collections::BTreeSet;
 
 /// What reads take: the catalogs; beside that, some have a right of their own.
@@ -150,7 +151,7 @@ async fn read(
         ((SELECT_SYSTEM, "system.server_settings"), sql::server_limits()),
         ((SHOW_DICTIONARIES, "system.dictionaries"), sql::configured_dictionaries()),
         ((SHOW_POLICIES, "system.row_policies"), sql::policies_and_filters(database, &names)),
-        ((SHOW_GRANTS, "system.grants"), sql::grants_on_any_version(database, &names)),
+        ((SHOW_GRANTS, "system.grants"), sql::grants_in(database)),
         ((SHOW_POLICIES, "system.row_policies"), sql::filtered_system_tables()),
     ]
     .into_iter()
@@ -211,7 +212,7 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<Look, ReadFailure> {
             .into_iter()
             .map(|(row, _)| Policy { name: row.short_name, table: row.table, effect: row.effect })
             .collect(),
-        grants: grants.into_iter().map(grant).collect(),
+        grants: grants.into_iter().map(grant).filter(|grant| concerns(grant, ask)).collect(),
         same_path: Vec::new(),
         below_target: Vec::new(),
         replicas: replica_sets
@@ -227,6 +228,15 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<Look, ReadFailure> {
     };
     let paths = paths.into_iter().map(|(database, table, path)| (TableName { database, table }, path));
     Ok(Look { facts, paths: paths.collect() })
+}
+
+/// Of other people's grants, only those on columns of the two tables count, and the revokes that can reach a retired table.
+fn concerns(grant: &Grant, ask: &PreflightAsk) -> bool {
+    let is_on_a_column =
+        |table: &String| grant.column.is_some() && [&ask.target, &ask.candidate].contains(&table);
+    let may_hide_retired =
+        |table: &String| grant.revoked && format!("{}{RETIRED_INFIX}", ask.target).starts_with(table);
+    grant.own || grant.table.as_ref().is_some_and(|table| is_on_a_column(table) || may_hide_retired(table))
 }
 
 pub(super) fn definition(row: DefinitionRow) -> Definition {

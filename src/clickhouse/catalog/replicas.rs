@@ -126,13 +126,17 @@ fn answer(ask: &ReplicasAsk, look: LookRow, counts: &[CountRow]) -> Result<Repli
     })
 }
 
-/// The rows that a look holds, each of them by the server that gave it.
+/// The rows that a look holds, each of them by the server that gave it. Those of a stack name none.
 fn own<T: Held + Attributed + From<T::Columns>>(
     server: &str,
     held: Vec<T::Columns>,
 ) -> Result<Vec<T>, ReadFailure> {
     let rows: Vec<T> = held.into_iter().map(T::from).collect();
-    if rows.iter().all(|row| row.server() == server) { Ok(rows) } else { Err(ReadFailure::WrongServer) }
+    if rows.iter().all(|row| [server, ""].contains(&row.server())) {
+        Ok(rows)
+    } else {
+        Err(ReadFailure::WrongServer)
+    }
 }
 
 pub(in crate::clickhouse) fn cluster_row(row: &ClusterViewRow) -> ClusterRow {

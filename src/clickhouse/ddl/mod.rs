@@ -9,6 +9,7 @@ use super::transport::connection::Connection;
 use super::transport::permit::Clock;
 use evidence::keeper::KeeperQueue;
 use evidence::{Entries, EvidenceReader, database_log};
+use parking_lot::Mutex;
 use publication_protocol::authority::DispatchPermit;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
 use publication_protocol::authority::refusal::Refusal;
@@ -22,8 +23,13 @@ use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 pub use send::BootstrapOutcome;
+
+/// Idle replicas need about this long for a statement.
+const FIRST_POLL: Duration = Duration::from_millis(10);
+const POLL_MAX: Duration = Duration::from_millis(500);
 
 /// The distributed DDL behind a connection.
 #[derive(Clone)]
@@ -32,6 +38,8 @@ pub struct DistributedDdl {
     clock: Clock,
     scans: Arc<AtomicU64>,
     keeper: Option<Arc<KeeperQueue>>,
+    /// The statements that were sent without a wait, and until when the next scan for each of them waits instead.
+    running: Arc<Mutex<Vec<(CorrelationToken, Instant)>>>,
     /// P-6: the replicas of the control database, if that is `Replicated`.
     control_replicas: Option<Inventory>,
 }
@@ -45,7 +53,14 @@ impl fmt::Debug for DistributedDdl {
 impl DistributedDdl {
     /// Sends over this connection; the clock is asked right before a statement is written.
     pub fn new(connection: Arc<Connection>, clock: Clock) -> Self {
-        Self { connection, clock, scans: Arc::default(), keeper: None, control_replicas: None }
+        Self {
+            connection,
+            clock,
+            scans: Arc::default(),
+            keeper: None,
+            running: Arc::default(),
+            control_replicas: None,
+        }
     }
 
     /// P-6: with the replicas of a `Replicated` control database, statements about that database go through its log.
@@ -139,7 +154,24 @@ impl Ddl for DistributedDdl {
         if tokens.is_empty() {
             return Ok(Vec::new());
         }
-        self.evidence().entries(cluster, Entries::WithTokens(tokens)).await
+        let awaited = Vec::from_iter(self.running.lock().extract_if(.., |(token, _)| tokens.contains(token)));
+        let mut pause = if awaited.is_empty() { Duration::ZERO } else { FIRST_POLL };
+        loop {
+            if !pause.is_zero() {
+                tokio::time::sleep(pause).await;
+            }
+            let asked = Instant::now();
+            let rows = self.evidence().entries(cluster, Entries::WithTokens(tokens)).await?;
+            let is_running = |(token, until): &(CorrelationToken, Instant)| {
+                let mut own = rows.iter().filter(|row| row.token == token.as_str());
+                asked < *until && own.any(|row| matches!(row.status.as_deref(), Some("Inactive" | "Active")))
+            };
+            if !awaited.iter().any(is_running) {
+                return Ok(rows);
+            }
+            // The polls leave a slow server at least half of its time.
+            pause = (2 * pause).min(POLL_MAX).max(asked.elapsed());
+        }
     }
 
     async fn backlog(&self, cluster: &str) -> Result<Vec<Backlog>, ReadFailure> {

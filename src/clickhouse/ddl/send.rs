@@ -11,6 +11,7 @@ use publication_protocol::authority::refusal::{ErrorResponse, Refusal};
 use publication_protocol::driver::ports::SendOutcome;
 use publication_protocol::types::identity::{CorrelationToken, RootId, ServerUuid};
 use std::sync::Arc;
+use std::time::Instant;
 
 /// What became of a statement that needs no permit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +36,9 @@ impl DistributedDdl {
             return (SendOutcome::NotSent(permit), None);
         };
         let token = permit.token().clone();
+        // A server looks for the results only every 50 ms or more. A `Replicated` database has a log instead of the queue.
+        let is_polled = !permit.statement().cluster.is_empty()
+            && self.keeper.as_ref().is_some_and(|queue| queue.can_be_polled());
         let lifted =
             self.lifted(endpoint, permit.lifts_drop_limit().then_some("max_table_size_to_drop")).await;
         let permit = match permit.redeem((self.clock)()) {
@@ -44,7 +48,14 @@ impl DistributedDdl {
         };
         let _sending = self.keeper.as_ref().map(|queue| queue.expect_entry());
         let gate = PermitGate::new(permit, Arc::clone(&self.clock));
-        let (sent, response) = self.submit(endpoint, &statement, &token, Some(gate.ask()), lifted).await;
+        let mut zeroed = Vec::from_iter(lifted);
+        if is_polled {
+            zeroed.push("distributed_ddl_task_timeout");
+        }
+        let (sent, response) = self.submit(endpoint, &statement, &token, Some(gate.ask()), &zeroed).await;
+        if is_polled && matches!(sent.answer, Answer::Done { .. }) {
+            self.running.lock().push((token, Instant::now() + self.connection.timeouts().ddl_wait));
+        }
         let held = gate.take();
         let outcome = match (sent.calls, sent.answer, held) {
             (1, Answer::Exception(_), Held::Redeemed(redeemed)) => {
@@ -94,7 +105,7 @@ impl DistributedDdl {
         let Some(endpoint) = self.connection.endpoint_of(server).await else {
             return BootstrapOutcome::NotSent;
         };
-        let (sent, _) = self.submit(endpoint, statement, token, None, None).await;
+        let (sent, _) = self.submit(endpoint, statement, token, None, &[]).await;
         match (sent.calls, sent.answer) {
             (1, Answer::Done { .. }) => BootstrapOutcome::Answered(None),
             (1, Answer::Exception(error)) => BootstrapOutcome::Answered(Some(error.code)),
@@ -121,11 +132,12 @@ impl DistributedDdl {
         statement: &sql::Sql,
         token: &CorrelationToken,
         gate: Option<Gate>,
-        lifted: Option<&'static str>,
+        zeroed: &[&'static str],
     ) -> (OneShot, Option<ErrorResponse>) {
         let timeouts = self.connection.timeouts();
         let mut settings = settings::distributed(token, timeouts.ddl_wait);
-        settings.extend(lifted.map(|limit| (limit, "0".to_owned())));
+        settings.retain(|(name, _)| !zeroed.contains(name));
+        settings.extend(zeroed.iter().map(|name| (*name, "0".to_owned())));
         self.connection.one_shot(endpoint, statement, settings, timeouts.ddl_send, gate).await
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! These reads cover every user's work, so each text is made valid UTF-8: a stranger's query id must not fail an admission.
 
-use super::{Inner, OWN_DATABASES, has_engine, literal};
+use super::{Inner, NAMES, OWN_DATABASES, has_engine, literal};
 use publication_protocol::admission::activity::DDL_SETTINGS;
 use publication_protocol::sql::table::class::EngineClass::{self, Kafka, LiveView, WindowView};
 
@@ -32,8 +32,8 @@ pub(super) fn called() -> String {
 pub(in crate::clickhouse) fn permissions_and_queries() -> Inner {
     const MAY_WRITE: &str =
         "query_kind IN ('Insert', 'AsyncInsertFlush', 'Create', 'Alter', 'Update', 'Delete')";
-    let values = DDL_SETTINGS.map(|(name, _)| format!("toString(toUInt64(getSetting({})))", literal(name)));
-    Inner(format!(
+    let values = DDL_SETTINGS.map(|(name, _)| format!("toUInt64(getSetting({}))", literal(name)));
+    Inner::new(format!(
         "SELECT [{}], toUInt32(maxIf(elapsed, query_id = queryID()) * 1000), \
          groupArrayIf((toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
          toValidUTF8(substring({HEAD}, 1, 2048)), {}, {PROGRESS}), {MAY_WRITE}) \
@@ -44,7 +44,7 @@ pub(in crate::clickhouse) fn permissions_and_queries() -> Inner {
 }
 
 pub(in crate::clickhouse) fn queued() -> Inner {
-    Inner(
+    Inner::new(
         "SELECT toValidUTF8(database), toValidUTF8(table), toValidUTF8(entries.query_id[1]) AS id \
          FROM system.asynchronous_inserts"
             .to_owned(),
@@ -53,7 +53,7 @@ pub(in crate::clickhouse) fn queued() -> Inner {
 
 /// For both engines `total_bytes` is what waits to be passed on. A Buffer's `total_rows` includes its destination's.
 pub(in crate::clickhouse) fn holding() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name) FROM system.tables \
          WHERE {OWN_DATABASES} AND engine IN ('Buffer', 'Distributed') AND total_bytes > 0"
     ))
@@ -61,7 +61,7 @@ pub(in crate::clickhouse) fn holding() -> Inner {
 
 /// And the Kafka tables, and the other engines that an insert can trigger. The last column says whether the definition is hidden.
 pub(in crate::clickhouse) fn forwarders() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name), engine, \
          multiIf(engine = 'Kafka', '', engine = 'MaterializedView', extract(toValidUTF8(create_table_query), {}), \
          engine_full = '', extract(toValidUTF8(create_table_query), {}), toValidUTF8(engine_full)) AS clause, \
@@ -74,7 +74,7 @@ pub(in crate::clickhouse) fn forwarders() -> Inner {
 
 /// It has a row while any Buffer table of the server is flushed in the background.
 pub(in crate::clickhouse) fn buffer_flush() -> Inner {
-    Inner("SELECT metric FROM system.metrics WHERE metric = 'BackgroundBufferFlushSchedulePoolTask' AND value > 0".to_owned())
+    Inner::new("SELECT metric FROM system.metrics WHERE metric = 'BackgroundBufferFlushSchedulePoolTask' AND value > 0".to_owned())
 }
 
 /// Texts that stay the same while a cycle of a Kafka table lasts.
@@ -82,7 +82,7 @@ pub(in crate::clickhouse) fn buffer_flush() -> Inner {
 /// A cycle takes its consumers only after it has opened its destination. So besides each used consumer the table counts too, until
 /// one of its cycles has returned a consumer or has failed.
 pub(in crate::clickhouse) fn kafka_cycles() -> Inner {
-    Inner(
+    Inner::new(
         "SELECT toValidUTF8(database), toValidUTF8(table), arrayJoin(arrayPushBack(used, ended)) AS cycle FROM (SELECT database, table, \
          groupArrayIf(toString(last_used), is_currently_used) AS used, toString((max(last_used), min(exceptions.time))) AS ended \
          FROM system.kafka_consumers GROUP BY database, table)"
@@ -91,20 +91,30 @@ pub(in crate::clickhouse) fn kafka_cycles() -> Inner {
 }
 
 pub(in crate::clickhouse) fn triggers() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name), \
          arrayMap((d, t) -> (toValidUTF8(d), toValidUTF8(t)), dependencies_database, dependencies_table) AS views \
          FROM system.tables WHERE {OWN_DATABASES} AND notEmpty(dependencies_table)"
     ))
 }
 
+/// Those of these tables of one database that have just got an insert, or else of all tables that have views.
+///
 /// An insert leaves a part of level 0, which stays listed for a while after it is merged. A mutation's has a data version.
-pub(in crate::clickhouse) fn just_written() -> Inner {
-    let viewed = format!("FROM system.tables WHERE {OWN_DATABASES} AND notEmpty(dependencies_table)");
-    Inner(format!(
-        "SELECT toValidUTF8(database), toValidUTF8(table) FROM system.parts \
-         WHERE (database, table) IN (SELECT database, name {viewed}) \
-         AND level = 0 AND data_version = min_block_number AND modification_time > now() - {QUIET_SECONDS} \
-         GROUP BY database, table"
-    ))
+pub(in crate::clickhouse) fn just_written(among: Option<(&str, &[&str])>) -> Inner {
+    let of = |tables: String| {
+        Inner::new(format!(
+            "SELECT toValidUTF8(database), toValidUTF8(table) FROM system.parts WHERE {tables} \
+             AND level = 0 AND data_version = min_block_number AND modification_time > now() - {QUIET_SECONDS} \
+             GROUP BY database, table"
+        ))
+    };
+    match among {
+        Some((database, names)) => {
+            of(format!("database = {} AND table IN ({NAMES})", literal(database))).about("table", names)
+        }
+        None => of(format!(
+            "(database, table) IN (SELECT database, name FROM system.tables WHERE {OWN_DATABASES} AND notEmpty(dependencies_table))"
+        )),
+    }
 }

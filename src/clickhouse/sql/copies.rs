@@ -10,10 +10,12 @@ pub(in crate::clickhouse) fn copies(ask: &CopiesAsk) -> Inner {
             ask.prefixes.iter().map(|prefix| format!(" OR startsWith({name}, {})", literal(prefix)));
         let (database, live) = (literal(&ask.database), literal(&ask.table));
         let names = format!("{name} = {live}{}", prefixed.collect::<String>());
-        Inner(format!("SELECT {columns} FROM system.{table} WHERE database = {database} AND ({names}){more}"))
+        Inner::new(format!(
+            "SELECT {columns} FROM system.{table} WHERE database = {database} AND ({names}){more}"
+        ))
     };
-    let Inner(detached) = of("table", "detached_tables", "table", "");
-    let Inner(dropped) = of("table", "dropped_tables", "table", "");
+    let detached = of("table", "detached_tables", "table", "").text();
+    let dropped = of("table", "dropped_tables", "table", "").text();
     let table = "name, toString(uuid) AS id, engine, engine_full, create_table_query, \
          [sorting_key, primary_key, partition_key, sampling_key] AS keys";
     let replica = "table, zookeeper_name, zookeeper_path, replica_name, \
@@ -23,12 +25,12 @@ pub(in crate::clickhouse) fn copies(ask: &CopiesAsk) -> Inner {
     joined([
         ("views", cluster_rows(&ask.cluster)),
         ("databases", database_engine(&ask.database)),
-        ("macros", Inner("SELECT macro, substitution FROM system.macros".to_owned())),
+        ("macros", Inner::new("SELECT macro, substitution FROM system.macros".to_owned())),
         ("tables", of(table, "tables", "name", "")),
         ("replicas", of(replica, "replicas", "table", "")),
         ("parts", of(part, "parts", "table", " AND active AND rows > 0")),
         ("detached", of("table, name", "detached_parts", "table", " AND reason = ''")),
-        ("hidden", Inner(format!("{detached} UNION ALL {dropped}"))),
+        ("hidden", Inner::new(format!("{detached} UNION ALL {dropped}"))),
         ("running", running(ask)),
     ])
 }
@@ -39,7 +41,7 @@ fn running(ask: &CopiesAsk) -> Inner {
         let name = format!("{}.{}", identifier(&ask.database), identifier(prefix));
         format!("position(query, {}) > 0", literal(&name[..name.len() - 1]))
     };
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toValidUTF8(query_id) AS id FROM system.processes \
          WHERE query_kind IN ('Create', 'Rename', 'Drop') AND ({})",
         ask.prefixes.iter().map(written).collect::<Vec<_>>().join(" OR ")

@@ -7,7 +7,7 @@ use publication_protocol::types::identity::{CorrelationToken, TOKEN_PREFIX};
 
 /// Exactly one row, with empty texts if there is no such database.
 pub(in crate::clickhouse) fn definition(database: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, found.1 AS uuid, found.2 AS engine_full, macros \
          FROM (SELECT groupArray((toString(uuid), if(engine = 'Replicated', engine_full, '')))[1] AS found \
          FROM system.databases WHERE name = {}) AS of_database \
@@ -19,7 +19,7 @@ pub(in crate::clickhouse) fn definition(database: &str) -> Inner {
 /// Each replica's node, and the two children of it that tell its progress.
 pub(in crate::clickhouse) fn replicas(path: &str) -> Inner {
     let replicas = literal(&format!("{path}/replicas"));
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, path, name, value FROM system.zookeeper WHERE path IN (SELECT {replicas} UNION ALL \
          SELECT concat(path, '/', name) FROM system.zookeeper WHERE path = {replicas}) \
          AND (path = {replicas} OR name IN ('log_ptr', 'active'))"
@@ -54,7 +54,7 @@ fn own_entries(path: &str, which: &str) -> Inner {
 }
 
 fn entries(path: &str, texts: &str, which: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name, {texts}, toUInt64(greatest(0, dateDiff('second', ctime, now()))) AS age_s, \
          toUInt64(numChildren) AS child_count FROM system.zookeeper WHERE path = {} AND {which}",
         literal(&format!("{path}/log"))
@@ -63,7 +63,7 @@ fn entries(path: &str, texts: &str, which: &str) -> Inner {
 
 /// The children of these entries, and those of their `active`.
 pub(in crate::clickhouse) fn children(path: &str, entries: &[&str]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, path, name, '' AS value FROM system.zookeeper \
          WHERE path IN (SELECT concat({}, arrayJoin([{}]), arrayJoin(['', '/active'])))",
         literal(&format!("{path}/log/")),
@@ -73,5 +73,5 @@ pub(in crate::clickhouse) fn children(path: &str, entries: &[&str]) -> Inner {
 
 /// The server's `Replicated` databases.
 pub(in crate::clickhouse) fn names() -> Inner {
-    Inner(format!("SELECT {SERVER}, name FROM system.databases WHERE engine = 'Replicated'"))
+    Inner::new(format!("SELECT {SERVER}, name FROM system.databases WHERE engine = 'Replicated'"))
 }

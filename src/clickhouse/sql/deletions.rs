@@ -12,8 +12,8 @@ const LOAD_SECONDS_MAX: i64 = 7 * 24 * HOUR_SECONDS;
 
 /// The time of the candidate's first part in microseconds. There is no row if the part log lacks its load, or is filtered.
 pub(in crate::clickhouse) fn first_part(ask: &DeletionsAsk) -> Inner {
-    let Inner(filtered) = preflight::filtered("'part_log'");
-    Inner(format!(
+    let filtered = preflight::filtered("'part_log'").text();
+    Inner::new(format!(
         "SELECT toUnixTimestamp64Micro(event_time_microseconds) AS at FROM system.part_log WHERE {} AND {} \
          AND event_type IN ('NewPart', 'DownloadPart') AND 'part_log' NOT IN ({filtered}) ORDER BY at LIMIT 1",
         since_seconds(ask.since_seconds - LOAD_SECONDS_MAX),
@@ -63,7 +63,7 @@ pub(in crate::clickhouse) fn changes(ask: &DeletionsAsk, first_part_micros: i64)
     let deduplicated = format!(
         "if(query_kind = 'Optimize' AND match({HEAD}, {deduplicates}), [extract(query, {by_id}) || extract(query, {by_number})], [])"
     );
-    Inner(format!(
+    Inner::new(format!(
         "SELECT id, toBool(max(is_later AND event IN ('NewPart', 'MutatePart'))), \
          toBool(max(is_later AND event = 'NewPart' AND is_empty)), \
          toBool(max(is_later AND event = 'RemovePart' AND NOT startsWith(id, 'patch-'))), \

@@ -19,10 +19,10 @@ pub(in crate::clickhouse) fn layout(ask: &LayoutAsk) -> Inner {
          WHERE database = {database} AND table = {candidate} AND active GROUP BY partition_id"
     );
     joined([
-        ("tables", Inner(tables)),
-        ("weights", Inner(weights)),
-        ("macros", Inner("SELECT macro, substitution FROM system.macros".to_owned())),
-        ("versions", Inner(versions)),
+        ("tables", Inner::new(tables)),
+        ("weights", Inner::new(weights)),
+        ("macros", Inner::new("SELECT macro, substitution FROM system.macros".to_owned())),
+        ("versions", Inner::new(versions)),
     ])
 }
 
@@ -37,7 +37,7 @@ pub(super) fn remainder(key: &str, total_weight: u64) -> String {
 pub(in crate::clickhouse) fn misplaced_rows(scan: &Scan) -> Inner {
     const KEY: &str = "__publication_key";
     let remainder = remainder(KEY, scan.total_weight);
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, toTypeName(any({KEY})) AS key_type, toUInt64(count()) AS rows, \
          toUInt64(ifNull(countIf({remainder} < {} OR {remainder} >= {}), 0)) AS misplaced \
          FROM (SELECT ({}) AS {KEY} FROM {})",

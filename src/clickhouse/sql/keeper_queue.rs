@@ -7,13 +7,15 @@ use publication_protocol::types::identity::TOKEN_PREFIX;
 use std::ops::Range;
 
 /// Where the server's queue may be: its own setting, which only newer versions show, and the Altinity operator's path.
+///
+/// Once the queue is found, statements are sent without a wait. So this read fails if the user's profile forbids that.
 pub(in crate::clickhouse) fn queue_paths() -> Sql {
     Sql(format!(
         "SELECT {SERVER}, '/clickhouse/task_queue/ddl' AS name \
          UNION ALL SELECT {SERVER}, value AS name FROM (SELECT value FROM system.server_settings \
          WHERE name = 'distributed_ddl.path') \
          UNION ALL SELECT {SERVER}, concat('/clickhouse/', substitution, '/task_queue/ddl') AS name \
-         FROM system.macros WHERE macro = 'installation'"
+         FROM system.macros WHERE macro = 'installation' SETTINGS distributed_ddl_task_timeout = 0"
     ))
 }
 

@@ -13,7 +13,7 @@ pub(in crate::clickhouse) fn tables(database: &str) -> Inner {
             "database = {database} AND (position({column}, {whole}) > 0 OR position({column}, {partial}) > 0)"
         )
     };
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name, id, size, \
          toUInt64(if(defined = 0, 0, greatest(0, toInt64(now()) - defined))) AS age, \
          toUInt64(least(toInt64(age), greatest(0, toInt64(now()) - ifNull(written, 0)))) AS idle \
@@ -29,7 +29,7 @@ pub(in crate::clickhouse) fn tables(database: &str) -> Inner {
 
 /// R-5: the tables with a retired name.
 pub(in crate::clickhouse) fn retired() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, database, name, toString(uuid) AS id FROM system.tables \
          WHERE {OWN_DATABASES} AND position(name, {}) > 0 AND isValidUTF8(concat(database, name))",
         literal(RETIRED_INFIX)

@@ -23,6 +23,7 @@ pub(super) mod database;
 pub(super) mod deletions;
 mod distribution;
 mod entries;
+mod inner;
 mod keeper_queue;
 pub(super) mod leftovers;
 pub(crate) mod local;
@@ -45,15 +46,19 @@ pub(super) use copies::copies;
 pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use keeper_queue::{queue_entries, queue_listing, queue_paths, queue_window};
 pub(super) use preflight::{
-    all_paths, definitions_in, empty_definitions, filtered_system_tables, grants_on_any_version,
-    policies_and_filters, server_limits, session_limits, show_grants, uses_and_definitions,
+    all_paths, definitions_in, empty_definitions, filtered_system_tables, grants_in, policies_and_filters,
+    server_limits, session_limits, show_grants, uses_and_definitions,
 };
 pub(super) use records::{record_keys, records, target_replication, target_tables};
 
+use inner::NAMES;
+pub(super) use inner::{OF_THE_SERVER, stacked, stacked_in_few_rows};
+
 pub use entries::{all_ours, bootstraps, queue};
+pub use inner::Inner;
 pub use scratch::{Scratch, ScratchStep};
 
-pub use preflight::{backlog, definitions, grants, limits, paths, row_policies};
+pub use preflight::{backlog, definitions, row_policies};
 pub(crate) use preflight::{
     configured_dictionaries, own_grants, replica_sets, system_column, system_column_type,
 };
@@ -197,97 +202,9 @@ fn mutation_of(control_table: &str, mutation: &Mutation) -> Sql {
 
 // --------------------------------------------------------------------------------------------------------- reads
 
-/// A read that can be asked of one server or, as it is, of every replica.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Inner(String);
-
-impl fmt::Debug for Inner {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Inner({} bytes)", self.0.len())
-    }
-}
-
-impl Inner {
-    /// Of the server that is asked.
-    pub fn here(&self) -> Sql {
-        Sql(self.0.clone())
-    }
-
-    /// Of every replica of the cluster, evaluated there. No aggregation, order or limit above it.
-    pub fn everywhere(&self, cluster: &str) -> Sql {
-        Sql(format!("SELECT * FROM clusterAllReplicas({}, view({}))", literal(cluster), self.0))
-    }
-
-    /// The columns, and the rest. Only for a single SELECT whose columns have no subquery and no name of the user's.
-    fn split(&self) -> (&str, &str) {
-        let select = self.0.trim_start_matches("SELECT ");
-        select.split_at(select.find(" FROM ").unwrap_or(select.len()))
-    }
-
-    /// Each row as a pair: this read's columns, and more of the same table.
-    fn beside(&self, more: &str) -> Self {
-        let (columns, rest) = self.split();
-        Self(format!("SELECT tuple({columns}), tuple({more}){rest}"))
-    }
-}
-
-/// Several reads as one UNION ALL, which the server runs in any order. Their rows differ in type, so each is a JSON array.
-pub(super) fn stacked(reads: &[Inner]) -> Sql {
-    let mut branches: Vec<Branch<'_>> = Vec::new();
-    for (at, (columns, rest)) in reads.iter().map(Inner::split).enumerate() {
-        let row = format!("toJSONString(tuple({columns}))");
-        match branches.iter_mut().find(|it| it.rest == rest && it.can_be_shared()) {
-            Some(branch) => branch.reads.push((at, row)),
-            None => branches.push(Branch { rest, reads: vec![(at, row)] }),
-        }
-    }
-    Sql(Vec::from_iter(branches.iter().map(Branch::text)).join(" UNION ALL "))
-}
-
-/// One SELECT of a stack. Reads that want the same rows of a system table share one, because a server pays for each.
-struct Branch<'a> {
-    /// The text from FROM on.
-    rest: &'a str,
-    /// The position of each read, and the expression for its rows.
-    reads: Vec<(usize, String)>,
-}
-
-impl Branch<'_> {
-    fn can_be_shared(&self) -> bool {
-        let mut sources = [" FROM system.tables WHERE ", " FROM system.replicas WHERE "].into_iter();
-        sources.any(|it| self.rest.starts_with(it))
-            && !self.rest.contains(" BY ")
-            && !self.rest.contains(" LIMIT ")
-    }
-
-    fn text(&self) -> String {
-        let (of_read, row) = match self.reads.as_slice() {
-            [(at, row)] => (at.to_string(), row.clone()),
-            reads => {
-                let positions = Vec::from_iter(reads.iter().map(|(at, _)| at.to_string())).join(", ");
-                let rows = Vec::from_iter(reads.iter().map(|(_, row)| row.as_str())).join(", ");
-                (format!("arrayJoin([{positions}])"), format!("[{rows}][indexOf([{positions}], of_read)]"))
-            }
-        };
-        format!(
-            "(SELECT {SERVER}, version() AS version, toUInt8({of_read}) AS of_read, {row} AS as_json{})",
-            self.rest
-        )
-    }
-}
-
-/// [`stacked`] with the rows of each read as the lines of one row, and with a last row that is always there.
-pub(super) fn stacked_in_one_row_each(reads: &[Inner]) -> Sql {
-    Sql(format!(
-        "SELECT server, version, of_read, arrayStringConcat(groupArray(as_json), '\\n') AS as_json FROM ({}) \
-         GROUP BY server, version, of_read",
-        stacked(&[reads, &[identity()]].concat()).0
-    ))
-}
-
 /// Who answers.
 pub fn identity() -> Inner {
-    Inner(format!("SELECT {SERVER}, version() AS version"))
+    Inner::new(format!("SELECT {SERVER}, version() AS version"))
 }
 
 /// The server's own view of the cluster (B-1).
@@ -295,7 +212,7 @@ pub fn identity() -> Inner {
 /// P-7: a `Replicated` database has a cluster of its own name, which never shows `internal_replication`. If `remote_servers` has
 /// that name too, the server lists both and uses the configured one.
 pub(crate) fn cluster_rows(cluster: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, shard_num, replica_num, host_name, port, is_local, \
          toUInt8(internal_replication OR database_replica_name != '') AS internal_replication \
          FROM system.clusters WHERE cluster = {} ORDER BY database_replica_name != '' LIMIT 1 WITH TIES",
@@ -307,14 +224,14 @@ pub(crate) fn cluster_rows(cluster: &str) -> Inner {
 pub fn running(query_ids: &[String]) -> Inner {
     let ids = literals(query_ids.iter().map(String::as_str));
     // A scalar subquery is Nullable, whatever it counts.
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, assumeNotNull(toUInt64((SELECT count() FROM system.processes \
          WHERE query_id IN ({ids}) OR initial_query_id IN ({ids})))) AS running"
     ))
 }
 
 pub fn database_engine(database: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, concat(engine, if(match(engine_full, 'lazy_load_tables = .?[1tT]'), {}, '')) AS engine \
          FROM system.databases WHERE name = {}",
         literal(LAZY_TABLES),
@@ -324,12 +241,12 @@ pub fn database_engine(database: &str) -> Inner {
 
 /// What the names are (A-4).
 pub fn tables(database: &str, names: &[&str]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name, toString(uuid) AS uuid, engine, engine_full, create_table_query, sorting_key, \
-         primary_key, partition_key, sampling_key FROM system.tables WHERE database = {} AND name IN ({})",
-        literal(database),
-        literals(names.iter().copied())
+         primary_key, partition_key, sampling_key FROM system.tables WHERE database = {} AND name IN ({NAMES})",
+        literal(database)
     ))
+    .about("name", names)
 }
 
 /// B-6: which of these names are borne, and which retired names of these targets.
@@ -339,7 +256,7 @@ pub fn borne(database: &str, names: &[&str], targets: &[&str]) -> Inner {
         .flat_map(|target| [RETIRED_INFIX, REPAIR_INFIX].map(|infix| format!("{target}{infix}")))
         .map(|prefix| format!(" OR startsWith(name, {})", literal(&prefix)))
         .collect();
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name FROM system.tables WHERE database = {} AND (name IN ({}){})",
         literal(database),
         literals(names.iter().copied()),
@@ -349,12 +266,12 @@ pub fn borne(database: &str, names: &[&str], targets: &[&str]) -> Inner {
 
 /// Where the names replicate. Only columns that cost no Keeper request.
 pub fn replication(database: &str, names: &[&str]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, table, zookeeper_name, zookeeper_path, replica_name FROM system.replicas \
-         WHERE database = {} AND table IN ({})",
-        literal(database),
-        literals(names.iter().copied())
+         WHERE database = {} AND table IN ({NAMES})",
+        literal(database)
     ))
+    .about("table", names)
 }
 
 /// All that is read of a server's tables, as one row: for a read of every replica through one.
@@ -374,11 +291,11 @@ pub fn look(cluster: &str, database: &str, names: &[&str], health_of: &str) -> I
 fn joined<const N: usize>(parts: [(&str, Inner); N]) -> Inner {
     let names = parts.each_ref().map(|(name, _)| *name).join(", ");
     let parts = parts
-        .map(|(name, Inner(read))| {
-            format!("(SELECT groupArray(tuple(*)) AS {name} FROM ({read})) AS of_{name}")
+        .map(|(name, read)| {
+            format!("(SELECT groupArray(tuple(*)) AS {name} FROM ({})) AS of_{name}", read.text())
         })
         .join(" CROSS JOIN ");
-    Inner(format!("SELECT {SERVER}, version() AS version, {names} FROM {parts}"))
+    Inner::new(format!("SELECT {SERVER}, version() AS version, {names} FROM {parts}"))
 }
 
 /// Whether a name is there, with an access check: `system.tables` merely hides what the user may not see, and a hidden
@@ -392,7 +309,7 @@ pub fn exists(database: &str, name: &str) -> Sql {
 ///
 /// N-1: merges are subtracted, so every other type of queue entry counts, including types that later servers add.
 pub fn health(database: &str, name: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, is_readonly, is_session_expired, toUInt64(queue_size - merges_in_queue) AS queue_size, \
          toUInt64(lost_part_count) AS lost_part_count, toUInt64(parts_to_check) AS parts_to_check, \
          toUInt64(active_replicas) AS active_replicas, toUInt64(total_replicas) AS total_replicas, \
@@ -404,23 +321,26 @@ pub fn health(database: &str, name: &str) -> Inner {
     ))
 }
 
-/// [`replication`] and [`health`] of each name, in one read.
+/// [`replication`] and [`health`] of each name, in one read of a stack, whose numbers need no conversion.
 pub(super) fn replication_and_health(database: &str, names: &[&str]) -> Inner {
-    replication(database, names).beside(health("", "").split().0)
+    replication(database, names).beside(&format!(
+        "{SERVER}, is_readonly, is_session_expired, queue_size - merges_in_queue, lost_part_count, parts_to_check, \
+         active_replicas, total_replicas, log_max_index, log_pointer, notEmpty(zookeeper_exception)"
+    ))
 }
 
 /// B-8: one row for each mutation that is not done.
 pub fn unfinished_mutations(database: &str, name: &str) -> Inner {
-    Inner(format!(
-        "SELECT {SERVER}, mutation_id FROM system.mutations WHERE database = {} AND table = {} AND is_done = 0",
-        literal(database),
-        literal(name)
+    Inner::new(format!(
+        "SELECT {SERVER}, mutation_id FROM system.mutations WHERE database = {} AND table IN ({NAMES}) AND NOT is_done",
+        literal(database)
     ))
+    .about("table", &[name])
 }
 
 /// B-8: it runs on the replica, inside the view.
 pub fn count(database: &str, name: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, toUInt64(count()) AS rows FROM {}.{}",
         identifier(database),
         identifier(name)
@@ -429,30 +349,29 @@ pub fn count(database: &str, name: &str) -> Inner {
 
 /// The same without reading a row. It also counts those that a lightweight DELETE hides.
 pub(super) fn count_of_stored_rows(database: &str, name: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, toUInt64(ifNull(total_rows, 0)) AS rows FROM system.tables WHERE database = {} AND name = {}",
         literal(database),
         literal(name)
     ))
 }
 
-/// [`count_of_stored_rows`] of each of these tables, with its name. In a stack it shares the read of [`tables`].
+/// The name and [`count_of_stored_rows`] of each of these tables. In a stack it shares the read of [`tables`].
 pub(super) fn stored_rows(database: &str, names: &[&str]) -> Inner {
-    let columns = count_of_stored_rows("", "").split().0.to_owned();
-    Inner(format!("SELECT {columns}{}", tables(database, names).split().1)).beside("name")
+    tables(database, names).with_columns("name, ifNull(total_rows, 0)")
 }
 
 /// The record, behind a row that is always there and says who answers: an absent key must be told from no answer. Beside
 /// it, in the same answer, what shows whose control table it is: its binding row and its definition (B-5).
 pub fn record(control_database: &str, key: &str) -> Sql {
-    Sql(format!("{} UNION ALL {}", no_record(0, "''"), record_and_control_table(control_database, key).0))
+    Sql(format!("{} UNION ALL {}", no_record(0, "''"), records_and_control_table(control_database, &[key]).0))
 }
 
-/// [`record`] without its first row.
-pub(super) fn record_and_control_table(control_database: &str, key: &str) -> Sql {
+/// [`record`] for several keys, without its first row.
+pub(super) fn records_and_control_table(control_database: &str, keys: &[&str]) -> Sql {
     Sql(format!(
         "{} UNION ALL {} FROM system.tables WHERE database = {} AND name = {}",
-        record_and_binding(control_database, key).0,
+        records_and_binding(control_database, keys).0,
         no_record(2, "create_table_query"),
         literal(control_database),
         literal(CONTROL_TABLE_NAME),
@@ -460,8 +379,8 @@ pub(super) fn record_and_control_table(control_database: &str, key: &str) -> Sql
 }
 
 /// The rows of [`record`] that are in Keeper.
-pub(super) fn record_and_binding(control_database: &str, key: &str) -> Sql {
-    records(control_database, &Vec::from_iter(BTreeSet::from([key, BINDING_KEY]))).here()
+pub(super) fn records_and_binding(control_database: &str, keys: &[&str]) -> Sql {
+    records(control_database, &Vec::from_iter(BTreeSet::from_iter([keys, &[BINDING_KEY]].concat()))).here()
 }
 
 fn no_record(found: u8, payload: &str) -> String {
@@ -475,7 +394,7 @@ fn no_record(found: u8, payload: &str) -> String {
 
 /// B-4: what one server is.
 pub fn server() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, hostName() AS host_name, toUInt16(tcpPort()) AS tcp_port, version() AS version, \
          toUInt64(uptime()) AS uptime_s"
     ))
@@ -499,7 +418,7 @@ fn has_engine(classes: &[EngineClass]) -> String {
 
 /// B-5: every control table, over all databases.
 pub fn control_tables() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, database, create_table_query FROM system.tables \
          WHERE {OWN_DATABASES} AND engine = 'KeeperMap' AND name = {}",
         literal(CONTROL_TABLE_NAME)
@@ -508,7 +427,7 @@ pub fn control_tables() -> Inner {
 
 /// B-4: settings of this session, by name.
 pub fn settings(names: &[&str]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name, value FROM system.settings WHERE name IN ({})",
         literals(names.iter().copied())
     ))

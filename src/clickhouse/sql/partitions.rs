@@ -114,7 +114,7 @@ pub(in crate::clickhouse) fn deadlines(name: &TableName, ttls: &[&Ttl]) -> Sql {
 
 /// T-6: whether the server has refused any insert for too many parts in the last seconds. A restart empties `system.errors`.
 pub(in crate::clickhouse) fn may_have_refused(seconds: u64) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toBool(count() > 0 OR uptime() <= {seconds}) FROM system.errors \
          WHERE code = {TOO_MANY_PARTS} AND last_error_time >= now() - {seconds}"
     ))
@@ -122,7 +122,7 @@ pub(in crate::clickhouse) fn may_have_refused(seconds: u64) -> Inner {
 
 /// T-6: whether this table has refused a flush that no client waited for. A log that is off lacks even the operator's own queries.
 pub(in crate::clickhouse) fn lost_in_a_pause(name: &TableName, seconds: u64) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toBool(count() = 0 OR countIf(exception_code = {TOO_MANY_PARTS} AND query_kind = 'AsyncInsertFlush' \
          AND Settings['wait_for_async_insert'] IN ('0', 'false') AND position(exception, own_uuid) > 0) > 0) FROM system.query_log \
          CROSS JOIN (SELECT toString(any(uuid)) AS own_uuid FROM system.tables WHERE database = {} AND name = {}) AS own \

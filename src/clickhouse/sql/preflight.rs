@@ -1,13 +1,12 @@
 //! SQL of preflight (see `catalog/preflight`): catalogs of one server, asked at its own endpoint.
 
-use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
+use super::{Inner, NAMES, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
 use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, of_profiles};
 use publication_protocol::authority::control_table::CONTROL_TABLE_NAME;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::table::class::EngineClass::{
     self, Buffer, Dictionary, Distributed, Merge, Proxy,
 };
-use publication_protocol::types::identity::RETIRED_INFIX;
 use std::collections::BTreeSet;
 
 /// The server's own views are in these databases, and read only system tables.
@@ -31,21 +30,28 @@ pub fn definitions(target: &str, rollups: &[TableName]) -> Inner {
     let is_rollup = |name: &TableName| {
         format!(" OR (database = {} AND name = {})", literal(&name.database), literal(&name.table))
     };
-    Inner(format!(
+    let whatever_the_target = format!(
+        "create_table_query = '' OR match(create_table_query, '(?i)[^a-z]merge[(]') OR engine = 'KeeperMap'{}",
+        String::from_iter(rollups.iter().map(is_rollup))
+    );
+    Inner::new(format!(
         "SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables \
          WHERE {OWN_DATABASES} AND (({} AND if(create_table_query = '', NOT {IS_BUILT_IN}, \
-         position(create_table_query, {}) > 0 OR match(create_table_query, '(?i)[^a-z]merge[(]'))) \
+         multiSearchAny(create_table_query, [{NAMES}]) OR match(create_table_query, '(?i)[^a-z]merge[(]'))) \
          OR (engine = 'KeeperMap' AND name = {}){})",
         uses_tables(),
-        literal(plain_part(target)),
         literal(CONTROL_TABLE_NAME),
         String::from_iter(rollups.iter().map(is_rollup))
     ))
+    .about_each(
+        &format!("position(create_table_query, wanted) OR {whatever_the_target}"),
+        &[plain_part(target)],
+    )
 }
 
 /// The views, dictionaries and forwarding tables whose definition is hidden, and whether each is the server's own.
 pub(in crate::clickhouse) fn empty_definitions() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name), toUInt8({IS_BUILT_IN}) FROM system.tables \
          WHERE {OWN_DATABASES} AND ({} OR {}) AND create_table_query = ''",
         uses_tables(),
@@ -69,7 +75,7 @@ pub(in crate::clickhouse) fn filtered_system_tables() -> Inner {
 /// Which of these system tables a row policy filters. A user sees the rows that any permissive policy and all restrictive ones allow.
 pub(super) fn filtered(tables: &str) -> Inner {
     let own = "arrayPushBack(enabledRoles(), currentUser())";
-    Inner(format!(
+    Inner::new(format!(
         "SELECT watched FROM system.row_policies ARRAY JOIN [{tables}] AS watched \
          WHERE database = 'system' AND (table = watched OR table = '') AND select_filter IS NOT NULL \
          AND if(apply_to_all, NOT hasAny(apply_to_except, {own}), hasAny(apply_to_list, {own})) GROUP BY watched \
@@ -80,7 +86,7 @@ pub(super) fn filtered(tables: &str) -> Inner {
 
 /// Every table of one database.
 pub(in crate::clickhouse) fn definitions_in(database: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables WHERE database = {}",
         literal(database)
     ))
@@ -93,38 +99,37 @@ fn plain_part(name: &str) -> &str {
 
 /// Dictionaries that have no CREATE.
 pub(crate) fn configured_dictionaries() -> Inner {
-    Inner(format!("SELECT {SERVER}, name, source FROM system.dictionaries WHERE database = ''"))
+    Inner::new(format!("SELECT {SERVER}, name, source FROM system.dictionaries WHERE database = ''"))
 }
 
 /// Size, detached parts, and what the server itself counts as dependent.
 ///
 /// The subquery is named in the WHERE clause, because a stack splits each read at its first FROM.
 pub(crate) fn table_uses(database: &str, names: &[&str]) -> Inner {
-    Inner(format!(
-        "SELECT {SERVER}, name, toUInt64(ifNull(total_bytes, 0)) AS bytes, \
-         toUInt8(has(with_detached_parts, name)) AS detached, \
+    Inner::new(format!(
+        "SELECT {SERVER}, name, ifNull(total_bytes, 0) AS bytes, has(with_detached_parts, name) AS detached, \
          loading_dependent_database AS dependent_databases, loading_dependent_table AS dependent_tables \
-         FROM system.tables WHERE database = {0} AND name IN ({1}) AND NOT ignore(\
-         (SELECT groupUniqArray(table) FROM system.detached_parts WHERE database = {0} AND table IN ({1}) AND reason = '') AS with_detached_parts)",
-        literal(database),
-        literals(names.iter().copied())
+         FROM system.tables WHERE database = {0} AND name IN ({NAMES}) AND NOT ignore(\
+         (SELECT groupUniqArray(table) FROM system.detached_parts WHERE database = {0} AND table IN ({NAMES}) AND reason = '') AS with_detached_parts)",
+        literal(database)
     ))
+    .about("name", names)
 }
 
 /// Policies on the names and on the whole database (whose table is empty), each with a hash of what it does to whom: a
 /// filter may quote values of rows.
 pub fn row_policies(database: &str, names: &[&str]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, short_name, table, lower(hex(SHA256(toString((select_filter, is_restrictive, apply_to_all, \
-         arraySort(apply_to_list), arraySort(apply_to_except)))))) AS effect FROM system.row_policies WHERE database = {} AND table IN ({})",
-        literal(database),
-        literals(names.iter().copied().chain([""]))
+         arraySort(apply_to_list), arraySort(apply_to_except)))))) AS effect FROM system.row_policies WHERE database = {} AND table IN ({NAMES})",
+        literal(database)
     ))
+    .about("table", &[names, &[""]].concat())
 }
 
 /// Whether a system table has a column.
 pub(crate) fn system_column(table: &str, column: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name FROM system.columns WHERE database = 'system' AND table = {} AND name = {}",
         literal(table),
         literal(column)
@@ -133,30 +138,19 @@ pub(crate) fn system_column(table: &str, column: &str) -> Inner {
 
 /// B-4: of which type it is.
 pub(crate) fn system_column_type(table: &str, column: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, type AS kind FROM system.columns WHERE database = 'system' AND table = {} AND name = {}",
         literal(table),
         literal(column)
     ))
 }
 
-/// The user's own grants and its roles', everybody's on columns of the names, and the revokes on the first name or its prefixes.
-pub fn grants(database: &str, names: &[&str], wildcards: bool) -> Inner {
-    grants_where(wildcard(wildcards), &on_columns(database, names))
-}
-
-/// [`grants`], whether or not the server has the column `is_wildcard`.
-pub(in crate::clickhouse) fn grants_on_any_version(database: &str, names: &[&str]) -> Inner {
-    grants_where("toUInt8(greatest(0, 0, COLUMNS('^is_wildcard$')))", &on_columns(database, names))
-}
-
-fn on_columns(database: &str, names: &[&str]) -> String {
-    format!(
-        " OR (database = {} AND ((table IN ({}) AND column IS NOT NULL) OR (is_partial_revoke AND startsWith({}, table))))",
-        literal(database),
-        literals(names.iter().copied()),
-        literal(&format!("{}{RETIRED_INFIX}", names.first().unwrap_or(&"")))
-    )
+/// The user's own grants and its roles', and everybody's revokes and grants on columns in this database. It works whether or not the
+/// server has the column `is_wildcard`.
+pub(in crate::clickhouse) fn grants_in(database: &str) -> Inner {
+    let others =
+        format!(" OR (database = {} AND (column IS NOT NULL OR is_partial_revoke))", literal(database));
+    grants_where("greatest(0, 0, COLUMNS('^is_wildcard$'))", &others)
 }
 
 /// The user's own grants and its roles'.
@@ -178,7 +172,7 @@ const IS_OWN_GRANT: &str =
 
 /// `REVOKE GRANT OPTION FOR` shows as a partial revoke too, but leaves the right itself.
 fn grants_where(wildcard: &str, others: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, ifNull(user_name, ifNull(role_name, '')) AS grantee, toUInt8({IS_OWN_GRANT}) AS own, \
          toString(access_type) AS access, database AS on_database, table AS on_table, column AS on_column, \
          is_partial_revoke, {wildcard} AS wildcard FROM system.grants \
@@ -186,21 +180,9 @@ fn grants_where(wildcard: &str, others: &str) -> Inner {
     ))
 }
 
-/// G-3: every table of the server under the candidate's replication path, and below the target's.
-pub fn paths(candidate: &str, target: Option<&str>) -> Inner {
-    let same = format!("zookeeper_path = {}", literal(candidate));
-    let prefix = target.map(|path| literal(&format!("{}/", path.trim_end_matches('/'))));
-    let below =
-        prefix.map_or_else(|| "0".to_owned(), |prefix| format!("startsWith(zookeeper_path, {prefix})"));
-    Inner(format!(
-        "SELECT {SERVER}, database, table, toUInt8({same}) AS same, toUInt8({below}) AS below \
-         FROM system.replicas WHERE {same} OR {below}"
-    ))
-}
-
 /// P-1: where every table of the server replicates. A stranger's name that is not text must not fail an admission.
 pub(in crate::clickhouse) fn all_paths() -> Inner {
-    Inner(
+    Inner::new(
         "SELECT toValidUTF8(database), toValidUTF8(table), toValidUTF8(zookeeper_path) FROM system.replicas"
             .to_owned(),
     )
@@ -208,24 +190,19 @@ pub(in crate::clickhouse) fn all_paths() -> Inner {
 
 /// The replicas that Keeper knows.
 pub(crate) fn replica_sets(database: &str, names: &[&str]) -> Inner {
-    Inner(format!(
-        "SELECT {SERVER}, table, replica_name, toUInt64(total_replicas) AS total_replicas, \
-         mapKeys(replica_is_active) AS replicas FROM system.replicas WHERE database = {} AND table IN ({})",
-        literal(database),
-        literals(names.iter().copied())
+    Inner::new(format!(
+        "SELECT {SERVER}, table, replica_name, total_replicas, \
+         mapKeys(replica_is_active) AS replicas FROM system.replicas WHERE database = {} AND table IN ({NAMES})",
+        literal(database)
     ))
+    .about("table", names)
 }
 
-/// B-9: what makes a server refuse a RENAME or a DROP, of this session and of the server.
-pub fn limits() -> Inner {
-    Inner(format!("{} UNION ALL {}", session_limits().0, server_limits().0))
-}
-
-/// It also has the settings of the profile that decide what a definition means.
+/// B-9: what makes this session refuse a RENAME or a DROP, and the settings of the profile that decide what a definition means.
 pub(in crate::clickhouse) fn session_limits() -> Inner {
-    Inner(format!(
-        "SELECT {SERVER}, toUInt8(0) AS of_server, name, if(name = '{SESSION_ZONE}', timezone(), value) AS value, \
-         toUInt8(changed) AS changed FROM system.settings \
+    Inner::new(format!(
+        "SELECT {SERVER}, 0 AS of_server, name, if(name = '{SESSION_ZONE}', timezone(), value) AS value, \
+         changed FROM system.settings \
          WHERE name IN ('max_table_size_to_drop', 'check_table_dependencies', 'check_referential_table_dependencies', \
          'distributed_ddl_entry_format_version', {})",
         literals(of_profiles().chain([SESSION_ZONE]))
@@ -233,8 +210,8 @@ pub(in crate::clickhouse) fn session_limits() -> Inner {
 }
 
 pub(in crate::clickhouse) fn server_limits() -> Inner {
-    Inner(format!(
-        "SELECT {SERVER}, toUInt8(1) AS of_server, name, value, toUInt8(changed) AS changed \
+    Inner::new(format!(
+        "SELECT {SERVER}, 1 AS of_server, name, value, changed \
          FROM system.server_settings WHERE name = 'max_table_size_to_drop'"
     ))
 }

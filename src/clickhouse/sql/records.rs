@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 /// Every record's key and version, and whether it may have work for the upkeep. No payload is sent.
 pub(in crate::clickhouse) fn record_keys(control_database: &str) -> Inner {
     let ended = literals(Phase::ALL.into_iter().filter(|phase| phase.is_final()).map(Phase::as_str));
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, target_key, toInt64(_version) AS version, \
          toUInt8(position(payload, '\"retention\":') > 0 OR position(payload, '\"twin\":') > 0 \
          OR position(payload, '\"retained\":[{{') > 0) AS retains, \
@@ -23,7 +23,7 @@ pub(in crate::clickhouse) fn record_keys(control_database: &str) -> Inner {
 
 /// The records with these keys. KeeperMap reads no other.
 pub(in crate::clickhouse) fn records(control_database: &str, keys: &[&str]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, toUInt8(1) AS found, target_key, operation_id, fence_token, phase, dispatch_epoch, payload, \
          toString(payload_sha256) AS payload_sha256, toInt64(_version) AS version FROM {} WHERE target_key IN ({})",
         control_table(control_database),
@@ -39,7 +39,7 @@ fn among(column: &str, targets: &[(&str, &str)]) -> String {
 
 /// A-4: what these tables are. They are given by database and name.
 pub(in crate::clickhouse) fn target_tables(targets: &[(&str, &str)]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, database, name, toString(uuid) AS uuid, engine, engine_full, create_table_query, \
          sorting_key, primary_key, partition_key, sampling_key FROM system.tables WHERE {}",
         among("name", targets)
@@ -48,7 +48,7 @@ pub(in crate::clickhouse) fn target_tables(targets: &[(&str, &str)]) -> Inner {
 
 /// Where they replicate. These columns cost no Keeper request.
 pub(in crate::clickhouse) fn target_replication(targets: &[(&str, &str)]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, database, table, zookeeper_name, zookeeper_path, replica_name FROM system.replicas WHERE {}",
         among("table", targets)
     ))

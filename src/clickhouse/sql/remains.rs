@@ -7,7 +7,7 @@ use publication_protocol::sql::parse::TableName;
 /// A merge keeps the lowest number of its parts, and a restore gives new numbers. A restored part has the time 0 until its server restarts.
 pub(crate) fn remains(TableName { database, table }: &TableName, then_seconds: i64) -> Inner {
     let (database, table) = (literal(database), literal(table));
-    Inner(format!(
+    Inner::new(format!(
         "SELECT if(r.path = '', toString(serverUUID()), r.path) AS copy, p.total AS row_count, toBool(p.any_older) AS has_older_part, \
          toBool(if(r.path = '', p.lowest > 1 AND NOT p.any_older, p.any_gap)) AS has_gap, toBool(t.expires OR p.any_mutated) AS may_lose_parts \
          FROM (SELECT sum(stored) AS total, min(first_block) AS lowest, max(older) AS any_older, max(mutated) AS any_mutated, \

@@ -10,7 +10,7 @@ const TRIES_MIN: u32 = 3;
 pub(in crate::clickhouse) fn errors(of: Option<&TableName>) -> Inner {
     let only =
         of.map(|it| format!("database = {} AND table = {} AND ", literal(&it.database), literal(&it.table)));
-    Inner(format!(
+    Inner::new(format!(
         "SELECT DISTINCT {SERVER}, toValidUTF8(database) AS db, toValidUTF8(table) AS name, \
          toUInt32OrZero(extract(last_exception, 'Code: ([0-9]+)')) AS code FROM system.replication_queue \
          WHERE {}type != 'MERGE_PARTS' AND num_tries >= {TRIES_MIN} AND code != 0 ORDER BY db, name, code",

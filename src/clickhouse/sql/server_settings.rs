@@ -6,7 +6,7 @@ use publication_protocol::admission::preflight::server_settings::{
 };
 
 pub(in crate::clickhouse) fn all() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT name, value FROM (SELECT name, value FROM system.merge_tree_settings WHERE name = '{TUPLE_SUMS}' \
          UNION ALL SELECT name, value FROM system.settings WHERE name IN ({}) \
          UNION ALL SELECT arrayJoin(['{TIME_ZONE}', '{SESSION_ZONE}']) AS name, \

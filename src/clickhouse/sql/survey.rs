@@ -8,7 +8,7 @@ use publication_protocol::sql::table::class::EngineClass::{
 
 /// The rows of every cluster.
 pub(crate) fn clusters() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, cluster, shard_num, replica_num, host_name, port, is_local, internal_replication, \
          toUInt8(database_replica_name != '') AS of_database FROM system.clusters"
     ))
@@ -16,26 +16,26 @@ pub(crate) fn clusters() -> Inner {
 
 /// Macros by name.
 pub(crate) fn macros() -> Inner {
-    Inner(format!("SELECT {SERVER}, macro AS name, substitution AS value FROM system.macros"))
+    Inner::new(format!("SELECT {SERVER}, macro AS name, substitution AS value FROM system.macros"))
 }
 
 /// The databases that can be published in.
 pub(crate) fn databases() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name FROM system.databases WHERE engine IN ('Atomic', 'Replicated') AND name != 'system'"
     ))
 }
 
 /// The same with their engines, as a CREATE gives them.
 pub(crate) fn engines() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name, engine_full AS value FROM system.databases WHERE engine IN ('Atomic', 'Replicated')"
     ))
 }
 
 /// Database and name of every MergeTree table. A view's inner table comes with its view.
 pub(crate) fn tables() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, database AS name, value FROM (SELECT database, name AS value FROM system.tables \
          WHERE {OWN_DATABASES} AND endsWith(engine, 'MergeTree') AND NOT startsWith(name, '.'))"
     ))
@@ -43,7 +43,7 @@ pub(crate) fn tables() -> Inner {
 
 /// Every table, view and dictionary, with the CREATE of those that keep no rows of their own.
 pub(crate) fn objects() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, database, name, engine, shown AS create_table_query FROM (SELECT database, name, engine, \
          if({}, create_table_query, '') AS shown \
          FROM system.tables WHERE database IN (SELECT name FROM system.databases WHERE engine = 'Atomic' AND name != 'system'))",
@@ -53,7 +53,7 @@ pub(crate) fn objects() -> Inner {
 
 /// The kind of storage that CREATE USER writes to: the first one that is not a configuration file or LDAP.
 pub(crate) fn user_storage() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, type AS name FROM system.user_directories \
          WHERE type IN ('local_directory', 'replicated', 'memory') ORDER BY precedence LIMIT 1"
     ))
@@ -61,7 +61,7 @@ pub(crate) fn user_storage() -> Inner {
 
 /// A row if the session's user may pass on any right.
 pub(crate) fn grant_option() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, toString(access_type) AS name FROM system.grants WHERE grant_option \
          AND (user_name = currentUser() OR role_name IN (SELECT role_name FROM system.enabled_roles)) LIMIT 1"
     ))
@@ -69,21 +69,21 @@ pub(crate) fn grant_option() -> Inner {
 
 /// A row if the server has a Keeper: `system.zookeeper` exists only then.
 pub(crate) fn keeper() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name FROM system.tables WHERE database = 'system' AND name = 'zookeeper'"
     ))
 }
 
 /// A row if any KeeperMap table exists. No system table shows `keeper_map_path_prefix`, but the engine needs it.
 pub(crate) fn keeper_map() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, name FROM system.tables WHERE {OWN_DATABASES} AND engine = 'KeeperMap' LIMIT 1"
     ))
 }
 
 /// The native port, and the port of this setting. The query fails if the server does not listen on that.
 pub(crate) fn port(setting: &str) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, toString(tcpPort()) AS name, toString(getServerPort({})) AS value",
         literal(setting)
     ))
@@ -91,7 +91,7 @@ pub(crate) fn port(setting: &str) -> Inner {
 
 /// Each replicated table. None of these columns asks Keeper.
 pub(crate) fn replicas() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {SERVER}, toValidUTF8(database) AS db, toValidUTF8(table) AS name, toValidUTF8(zookeeper_path) AS path, \
          toUInt8(is_readonly) AS read_only FROM system.replicas"
     ))

@@ -151,12 +151,10 @@ fn preflight_reads() {
         preflight::table_uses(database, &names),
         row_policies(database, &names),
         system_column("grants", "is_wildcard"),
-        grants(database, &names, true),
-        grants(database, &names, false),
-        paths("/p/it's", None),
-        paths("/p/new", Some("/p/it's/")),
+        grants_in(database),
         replica_sets(database, &names),
-        limits(),
+        session_limits(),
+        server_limits(),
     ];
     let mut text: Vec<String> = inner.iter().map(|inner| inner.here().text().to_owned()).collect();
     text.push(backlog("it's").text().to_owned());
@@ -171,7 +169,7 @@ fn merged_reads() {
         stacked(&[identity(), replication_and_health("my-db", &names), replica_sets("my-db", &names)]),
         stacked(&[uses_and_definitions("my-db", &names), policies_and_filters("my-db", &names), all_paths()]),
         stacked(&[activity::permissions_and_queries(), activity::queued(), activity::forwarders()]),
-        stacked(&[activity::holding(), activity::triggers(), activity::just_written()]),
+        stacked(&[activity::holding(), activity::triggers(), activity::just_written(None)]),
         queue_paths(),
         queue_listing("/ddl"),
         queue_window("/it's/100%_ddl", &[12, 13], &["chpub1:a"]),

@@ -10,17 +10,17 @@ const QUERY_RESOURCE: &str = "SELECT name FROM system.resources WHERE unit = 'Qu
 pub(in crate::clickhouse) fn scheduler() -> [Inner; 4] {
     let refuses = "SELECT name FROM system.server_settings WHERE name = 'throw_on_unknown_workload' AND value IN ('1', 'true')";
     let groups = "SELECT toString(privilege) AS name, ifNull(toString(parent_group), '') FROM system.privileges WHERE match(name, 'WORKLOAD|FLUSH')";
-    [WORKLOADS, QUERY_RESOURCE, refuses, groups].map(|read| Inner(read.to_owned()))
+    [WORKLOADS, QUERY_RESOURCE, refuses, groups].map(|read| Inner::new(read.to_owned()))
 }
 
 /// The workload of the session.
 pub(in crate::clickhouse) fn own() -> Inner {
-    Inner("SELECT value FROM system.settings WHERE name = 'workload'".to_owned())
+    Inner::new("SELECT value FROM system.settings WHERE name = 'workload'".to_owned())
 }
 
 /// Without a cluster secret, the remote part of a query has the settings of the user in `remote_servers`.
 pub(in crate::clickhouse) fn own_on_all(cluster: &str) -> Inner {
-    Inner(format!("SELECT value FROM ({})", own().everywhere(cluster).0))
+    Inner::new(format!("SELECT value FROM ({})", own().everywhere(cluster).0))
 }
 
 /// The workload's definition, the state of its two limits, and its running queries. From 26.11 the scheduler has other names
@@ -45,7 +45,7 @@ pub(in crate::clickhouse) fn traffic(name: &str) -> [Inner; 3] {
              FROM system.processes WHERE Settings['workload'] = {name}"
         ),
     ]
-    .map(Inner)
+    .map(Inner::new)
 }
 
 pub(in crate::clickhouse) fn replace(definition: &str) -> Sql {

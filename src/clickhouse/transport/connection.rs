@@ -1,11 +1,11 @@
 //! One pass's connection to a cluster: endpoints, credentials, TLS, deadlines, and which server each endpoint reached.
 
-use super::batch::Batches;
 use super::tls::{TlsError, TlsMaterial, client_config};
 use super::wire::Gate;
 use super::{Endpoint, Headers, OneShot, Timeouts, Transport};
 use crate::clickhouse::rows::{Attributed, Read};
 use crate::clickhouse::sql::Sql;
+use crate::clickhouse::stack::StackBatches;
 use crate::clickhouse::{rows, sql};
 use base64::Engine as _;
 use clickhouse::{RowOwned, RowRead};
@@ -14,6 +14,7 @@ use publication_protocol::authority::refusal::ErrorResponse;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::inventory::{ClusterRow, accept_internal_replication_off};
 use publication_protocol::rebuild::candidate::redesign::clue::Clue;
+use publication_protocol::types::canonical::{Canonical, Digest};
 use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -72,7 +73,10 @@ pub struct Connection {
     control_database: String,
     servers: Mutex<BTreeMap<String, ServerUuid>>,
     internal_replication_off: bool,
-    pub(in crate::clickhouse) batches: Batches,
+    /// A digest of all that decides how a read is sent, and as whom.
+    login: Digest,
+    shares_reads: bool,
+    pub(in crate::clickhouse) batches: StackBatches,
 }
 
 impl fmt::Debug for Connection {
@@ -104,6 +108,13 @@ impl Connection {
         let listed = |label: &String| endpoints.iter().any(|endpoint| endpoint.label() == label);
         let known_servers = known_servers.into_iter().filter(|(label, _)| listed(label)).collect();
         let headers = authentication(&user, &password).ok_or(ConnectionError::Credentials)?;
+        let login = Canonical::new("login")
+            .text(&user)
+            .text(&password)
+            .bytes(tls.ca_pem.as_deref().unwrap_or_default())
+            .bytes(tls.client.as_ref().map_or(&[], |client| &client.chain_pem))
+            .text(&format!("{timeouts:?}"))
+            .digest();
         let transport = Transport::new(client_config(&tls)?, headers, timeouts);
         Ok(Self {
             transport,
@@ -112,7 +123,9 @@ impl Connection {
             control_database,
             servers: Mutex::new(known_servers),
             internal_replication_off: false,
-            batches: Batches::default(),
+            login,
+            shares_reads: false,
+            batches: StackBatches::new(),
         })
     }
 
@@ -128,11 +141,33 @@ impl Connection {
         }
     }
 
-    /// Lets reads use the connections of earlier reads. Not for a probe, which must notice an endpoint that reaches a different
-    /// server on each connection (B-2).
-    pub(crate) fn reusing_connections(mut self) -> Self {
+    /// Lets reads use the connections of earlier reads, and the requests of other passes (B-12). Not for a probe, which must
+    /// notice an endpoint that reaches a different server on each connection (B-2).
+    pub(crate) fn for_a_pass(mut self) -> Self {
         self.transport.reuse_connections();
-        self
+        Self { shares_reads: true, ..self }
+    }
+
+    /// Connections with the same value share their reads.
+    pub(super) fn shared_login(&self) -> Option<Digest> {
+        self.shares_reads.then_some(self.login)
+    }
+
+    pub(super) fn needs_plain_answers(&self, endpoint: &Endpoint) -> bool {
+        !self.transport.plain_answers.pins(endpoint).is_empty()
+    }
+
+    /// Notes what a read of its own would have shown of the endpoint.
+    pub(super) fn learn_from_shared_read(
+        &self,
+        endpoint: &Endpoint,
+        server: &ServerUuid,
+        needs_plain_answers: bool,
+    ) -> Result<(), ReadFailure> {
+        if needs_plain_answers {
+            self.transport.plain_answers.note(endpoint);
+        }
+        self.reached(endpoint, server)
     }
 
     /// One for each replica, in the order of the spec.
@@ -187,30 +222,38 @@ impl Connection {
     where
         T: RowOwned + RowRead + Read + Attributed,
     {
-        self.read_into::<T, Vec<T>>(endpoint, sql).await
+        let rows: Vec<T> = self.read_any(endpoint, sql).await?;
+        let first = rows.first().ok_or(ReadFailure::Malformed)?.server();
+        if rows.iter().any(|row| row.server() != first) {
+            return Err(ReadFailure::WrongServer);
+        }
+        Ok((self.answered_by(endpoint, first)?, rows))
     }
 
-    /// The same for an answer that is too large to keep as it is. `C` gets each row as it arrives.
+    /// Checks the text by which an answer names its server (B-2, B-11).
+    pub(in crate::clickhouse) fn answered_by(
+        &self,
+        endpoint: &Endpoint,
+        named: &str,
+    ) -> Result<ServerUuid, ReadFailure> {
+        if named == sql::SETTINGS_DROPPED {
+            return Err(ReadFailure::SETTINGS_DROPPED);
+        }
+        let server = ServerUuid::parse(named).ok_or(ReadFailure::Malformed)?;
+        self.reached(endpoint, &server).map(|()| server)
+    }
+
+    /// A read whose answer may be too large to keep as it is. `C` gets each row as it arrives, and the caller attributes them.
     pub(in crate::clickhouse) async fn read_into<T, C>(
         &self,
         endpoint: &Endpoint,
         sql: &Sql,
-    ) -> Result<(ServerUuid, C), ReadFailure>
+    ) -> Result<C, ReadFailure>
     where
-        T: RowOwned + RowRead + Read + Attributed,
+        T: RowOwned + RowRead + Read,
         C: Default + Extend<T>,
     {
-        let Answered { first_server, has_other_server, rows } =
-            self.transport.read::<T, Answered<C>>(endpoint, sql).await?;
-        if first_server.as_deref() == Some(sql::SETTINGS_DROPPED) {
-            return Err(ReadFailure::SETTINGS_DROPPED);
-        }
-        let server = first_server.as_deref().and_then(ServerUuid::parse).ok_or(ReadFailure::Malformed)?;
-        if has_other_server {
-            return Err(ReadFailure::WrongServer);
-        }
-        self.reached(endpoint, &server)?;
-        Ok((server, rows))
+        self.transport.read::<T, C>(endpoint, sql).await
     }
 
     /// A read whose rows may be none or of several servers: the caller attributes them.
@@ -289,23 +332,6 @@ impl Connection {
         }
         servers.insert(endpoint.label().to_owned(), server.clone());
         Ok(())
-    }
-}
-
-/// Rows, and which servers have given them.
-#[derive(Default)]
-struct Answered<C> {
-    first_server: Option<String>,
-    has_other_server: bool,
-    rows: C,
-}
-
-impl<T: Attributed, C: Extend<T>> Extend<T> for Answered<C> {
-    fn extend<I: IntoIterator<Item = T>>(&mut self, rows: I) {
-        self.rows.extend(rows.into_iter().inspect(|row| {
-            let first = self.first_server.get_or_insert_with(|| row.server().to_owned());
-            self.has_other_server |= first.as_str() != row.server();
-        }));
     }
 }
 

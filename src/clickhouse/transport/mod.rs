@@ -20,6 +20,7 @@ mod pace;
 pub(super) mod permit;
 mod plain_answers;
 pub(crate) mod settings;
+pub(super) mod sharing;
 mod silence;
 pub(crate) mod tls;
 pub(super) mod wire;

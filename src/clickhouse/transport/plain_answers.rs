@@ -41,8 +41,12 @@ impl PlainAnswers {
             Err(ReadFailure::Lacks(UNKNOWN_SETTING)) => return Err(failure),
             answer => answer?,
         };
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(endpoint.label().to_owned());
+        self.note(endpoint);
         Ok(rows)
+    }
+
+    pub(super) fn note(&self, endpoint: &Endpoint) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(endpoint.label().to_owned());
     }
 }
 

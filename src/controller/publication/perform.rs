@@ -81,7 +81,7 @@ async fn attempt(
     if let Some(queued) = tracker.still_queued(&input.state, &operation.intent, now()) {
         return Ok(queued);
     }
-    let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
+    let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.for_a_pass());
     let mut request = request(input, operation, &ctx.delay_rounds);
     if input.object.spec.rebuild.is_some() {
         let Intent { root, owner, names, .. } = &operation.intent;

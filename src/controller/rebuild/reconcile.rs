@@ -206,7 +206,7 @@ async fn run(
         }
     };
     let shows_the_pause = || reporter.shows_the_pause();
-    let mut servers = Servers::new(Arc::new(connect(&shared.client, &cluster).await?.reusing_connections()));
+    let mut servers = Servers::new(Arc::new(connect(&shared.client, &cluster).await?.for_a_pass()));
     servers.published = Some(shared.wake.switching.subscribe().into());
     servers.announce = &announce;
     servers.shows_the_pause = &shows_the_pause;

@@ -42,7 +42,7 @@ impl StandaloneRebuild {
     /// Runs one pass for this TableRebuild. Gives its status, and how long the controller would wait before the next pass.
     pub async fn pass(&mut self, object: Value) -> Result<(Value, Duration), Failure> {
         let object: TableRebuild = serde_json::from_value(object)?;
-        let connection = Arc::new(Connection::new(self.operator.clone())?.reusing_connections());
+        let connection = Arc::new(Connection::new(self.operator.clone())?.for_a_pass());
         let user = Connection::new(self.rebuild_user.clone())?;
         let report = self.run(&object, &connection, user).await.map_err(|why| why.message)?;
         let status = status::project(&object, self.status.as_ref(), (&self.memory.view, &report), kube_now());

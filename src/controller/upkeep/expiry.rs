@@ -38,7 +38,7 @@ const AGAIN_MS: u64 = 30_000;
 /// A record is read at least this often while it retains a table: another operator may have changed it.
 const LOOK_EVERY_MS: u64 = 3_600_000;
 /// Targets of one cluster that are worked on at once.
-const AT_ONCE: usize = 4;
+const AT_ONCE: usize = 16;
 
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
@@ -175,7 +175,7 @@ impl Schedule {
         cluster: &PublicationCluster,
         root: RootId,
     ) -> Result<(), Finding> {
-        let connection = Arc::new(connect(&shared.client, cluster).await?);
+        let connection = Arc::new(connect(&shared.client, cluster).await?.for_a_pass());
         if !self.listed {
             let listed = records::list(&connection).await?;
             if listed.contains_key(&turn_key()) {

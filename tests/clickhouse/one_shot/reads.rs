@@ -139,10 +139,9 @@ async fn a_text_that_is_not_utf_8_is_told_from_garbage() {
 fn look_with(version: &[u8]) -> Vec<u8> {
     let server = server_uuid();
     one_row(&[
-        ("server", "String", server.as_str().as_bytes()),
-        ("version", "String", version),
-        ("of_read", "UInt8", &[0]),
-        ("as_json", "String", b"[]"),
+        ("of_read", "UInt8", &[u8::MAX]),
+        ("about", "String", server.as_str().as_bytes()),
+        ("as_json", "String", version),
     ])
 }
 

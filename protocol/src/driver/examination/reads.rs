@@ -91,7 +91,7 @@ impl Read {
                 Answer::OldTable(creations, lost)
             }
             Self::Deletions(ask) => Answer::Deletions(catalog.deletions(&ask).await),
-            Self::Activity => Answer::Activity(catalog.activity().await),
+            Self::Activity => Answer::Activity(catalog.running_writes().await),
             Self::RetainedSizes(names) => {
                 Answer::RetainedSizes(catalog.retained_sizes(&names.database, &names.target).await)
             }

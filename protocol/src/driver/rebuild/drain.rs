@@ -34,7 +34,7 @@ pub(super) fn writers<'a>(
 pub(super) async fn drain(run: &Run<'_, impl Tables>, background: &Background) -> Step<()> {
     let (mut drain, mut poll_ms) = (Drain::default(), POLL_MS);
     loop {
-        let activity = run.port.catalog().activity().await;
+        let activity = run.port.catalog().running_writes().await;
         let running = writers(run, &activity, background)?
             .into_iter()
             .filter(|it| !matches!(it.write, Write::Queued(_)));

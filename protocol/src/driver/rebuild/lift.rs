@@ -244,7 +244,7 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
     /// It also waits for the asynchronous inserts that are queued for the old table, whose flush fails.
     async fn audit_once_idle(&mut self, snapshot: &TableSnapshot) -> Step<()> {
         let consumers = table_names(&self.run.record.consumers);
-        let activity = self.run.port.catalog().activity().await;
+        let activity = self.run.port.catalog().running_writes().await;
         let running = writers(self.run, &activity, &Background { consumers, ..Background::default() })?;
         if !self.inserts_at_switch.look(running).is_empty() {
             self.run.port.sleep(LATE_POLL_MS).await;

@@ -155,7 +155,7 @@ impl Refused {
         if refused.is_empty() {
             return Ok(all);
         }
-        let activity = port.catalog().activity().await;
+        let activity = port.catalog().running_writes().await;
         read_failures(&activity.failures).map_or(Ok(()), Err)?;
         let inlets = Inlets::of(SnapshotRequest::of(&record.names).target, &activity.replicas);
         for RefusedInserts { query, are_lost, count } in refused {

@@ -9,7 +9,7 @@ use crate::types::phase::Phase;
 use std::task::Poll;
 
 /// Tables that are read or driven at once. Statements are sent for all together, so that they follow each other closely.
-const AT_ONCE: usize = 8;
+const AT_ONCE: usize = 16;
 
 /// Runs the pass until the coordinator ends it. Dropping the future is as safe as a crash.
 pub(super) async fn run(

@@ -27,7 +27,7 @@ pub(in crate::clickhouse) fn configuration() -> [Inner; 5] {
         "SELECT toValidUTF8(name), toValidUTF8(engine_full) FROM system.databases WHERE engine IN ('Remote', 'RemoteSecure', 'Cluster')"
             .to_owned(),
     ]
-    .map(Inner)
+    .map(Inner::new)
 }
 
 /// The fields of a `Listed`, for all databases or for one. A view of any database can fill a table of that one, so all views are listed.
@@ -35,7 +35,7 @@ pub(in crate::clickhouse) fn configuration() -> [Inner; 5] {
 /// may evaluate a scalar subquery itself.
 pub(crate) fn listed_tables(cluster: &str, database: Option<&str>) -> Inner {
     let in_database = database.map_or_else(|| "1".to_owned(), |it| format!("database = {}", literal(it)));
-    Inner(format!(
+    Inner::new(format!(
         "SELECT ifNull(c.shard, 0) AS shard, toValidUTF8(t.db) AS database, toValidUTF8(t.listed) AS name, t.id AS uuid, \
          if(t.kind = 'TableProxy', ifNull(d.unloaded, ''), t.kind) AS engine, ifNull(r.path, '') AS keeper_path, \
          if(t.kind = 'MaterializedView', ifNull(d.text, ''), '') AS create_view \

@@ -22,7 +22,7 @@ pub(in crate::clickhouse) fn changes_of_policies(all: &[TableName], since_ms: u6
     const OF_A_POLICY: &str = r"(?i)^\s*(CREATE|ALTER|DROP)\s*(ROW\s*)?POLICY";
     const OF_A_ROLE: &str = r"(?i)^\s*(REVOKE|DROP\s*ROLE|SET\s*DEFAULT|ALTER\s*USER)|^\s*(GRANT|CREATE\s*(ROLE|USER)).*\bREPLACE\b";
     let names = Vec::from_iter(all.iter().map(|it| it.table.as_str()).chain(["*"]).map(mentions));
-    Inner(format!(
+    Inner::new(format!(
         "SELECT query_kind FROM system.query_log WHERE {} AND query_kind NOT IN ('Select', 'Insert') \
          AND (match({HEAD}, {}) AND ({} OR 'Merge' IN (SELECT engine FROM system.tables WHERE {})) \
          OR match({HEAD}, {}) AND 1 IN (SELECT 1 FROM ({}))) LIMIT 1",
@@ -31,19 +31,19 @@ pub(in crate::clickhouse) fn changes_of_policies(all: &[TableName], since_ms: u6
         names.join(" OR "),
         among("name", all),
         literal(OF_A_ROLE),
-        policies(all).0,
+        policies(all).text(),
     ))
 }
 
 pub(in crate::clickhouse) fn has_query_log() -> Inner {
-    Inner("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
+    Inner::new("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
 }
 
 /// The table stays when the log is turned off. If it is on, it has at least the operator's own queries. A row policy may show
 /// only those, and then the log counts as off too.
 pub(in crate::clickhouse) fn logs_queries(since_ms: u64) -> Inner {
-    let Inner(filtered) = preflight::filtered("'query_log'");
-    Inner(format!(
+    let filtered = preflight::filtered("'query_log'").text();
+    Inner::new(format!(
         "SELECT query_kind FROM system.query_log WHERE {} AND 'query_log' NOT IN ({filtered}) LIMIT 1",
         since(since_ms)
     ))
@@ -54,14 +54,11 @@ fn names_old_table(text: &str, ask: &LostInsertsAsk) -> String {
     format!("multiSearchAny({text}, [{}])", literals(ask.old_uuids.iter().map(String::as_str)))
 }
 
-/// G-7: one row. It says whether the server may have failed a query with error 741 since the swap, and whether the last such error
-/// names the old table. A restart empties `system.errors`.
-pub(in crate::clickhouse) fn uuid_mismatches(ask: &LostInsertsAsk) -> Inner {
-    Inner(format!(
-        "SELECT toBool(count() > 0 OR uptime() <= {age}), toBool(countIf({}) > 0) FROM system.errors \
-         WHERE code = {TABLE_UUID_MISMATCH} AND NOT remote AND last_error_time >= now() - {age}",
-        names_old_table("last_error_message", ask),
-        age = ask.age_seconds,
+/// G-7: one row with the server's uptime, and with the age of its last error 741 and the UUIDs that this names. A restart empties `system.errors`.
+pub(in crate::clickhouse) fn uuid_mismatches() -> Inner {
+    Inner::new(format!(
+        "SELECT uptime(), groupArray((now() - last_error_time, extractAll(last_error_message, '[0-9a-f]{{8}}-[0-9a-f-]{{27}}'))) \
+         FROM system.errors WHERE code = {TABLE_UUID_MISMATCH} AND NOT remote"
     ))
 }
 
@@ -86,7 +83,7 @@ pub(in crate::clickhouse) fn lost_inserts(ask: &LostInsertsAsk) -> [Inner; 2] {
             literal(&format!("{}.{}", ask.target.database, ask.target.table)),
         ),
     ]
-    .map(Inner)
+    .map(Inner::new)
 }
 
 /// Each further log would take a tenth of a second.
@@ -122,7 +119,7 @@ pub(in crate::clickhouse) fn since(ms: u64) -> String {
 /// A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's (Y-8).
 pub(in crate::clickhouse) fn hidden_changes(target: &str, since_ms: u64) -> Inner {
     const VERBS: &str = r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE|DEDUPLICATE|^\s*(?:CREATE|ALTER)\s*(?:ROW\s*)?POLICY|RESET SETTING enable_block_number_column)\b";
-    Inner(format!(
+    Inner::new(format!(
         "SELECT place, head, verb, ids FROM (SELECT DISTINCT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
          replaceRegexpOne(upper(arrayJoin(extractAll({HEAD}, {}))), {}, {}) AS verb, extractAll(query, {}) AS ids FROM system.query_log WHERE {} \
          AND (query_kind = 'KillQuery' OR (query_kind IN ('Alter', 'Drop', 'Restore', 'Optimize', 'Create') AND {})))",
@@ -142,7 +139,7 @@ pub(in crate::clickhouse) fn readers_of_all_replicas(database: &str, target: &st
         let words = |text: &str| format!("extractAll({text}, '[0-9A-Za-z_]+')");
         format!("{} AND hasAll({}, {})", mentions(name), words("query"), words(&literal(name)))
     };
-    Inner(format!(
+    Inner::new(format!(
         "SELECT who FROM (SELECT DISTINCT toValidUTF8(user) AS who FROM system.query_log WHERE {} AND is_initial_query AND query_kind = 'Select' \
          AND has(used_table_functions, 'clusterAllReplicas') AND NOT startsWith(query_id, 'chpub1-') AND NOT has(databases, 'system') \
          AND NOT match(query, '(?i)_shard_num|hostName|FQDN|serverUUID') AND {} AND (current_database = {} OR {}) LIMIT 8)",
@@ -182,7 +179,7 @@ pub(in crate::clickhouse) fn writers(
     let until = until_seconds.map(|it| format!(" AND event_time < toDateTime({it})"));
     let in_the_time = since(from_seconds * 1_000) + &until.unwrap_or_default();
     let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
-    Inner(format!(
+    Inner::new(format!(
         "SELECT (('', who, place, head, called), toBool(unwaited), toBool(ignores), toBool(queues), toBool(is_strict), zone, workload, toBool(is_limited), toBool(breaks), \
          toBool(times_out), queries_max, client, toBool(is_driver), toBool(was_repeat), toBool(asks), toBool(in_views)), (first, last) \
          FROM (SELECT min(toUnixTimestamp64Milli(event_time_microseconds) AS at_ms) AS first, max(at_ms) AS last, if(query_kind = 'AsyncInsertFlush' OR NOT is_initial_query, '', toValidUTF8(user)) AS who, \
@@ -223,7 +220,7 @@ pub(in crate::clickhouse) fn refused_inserts(since_ms: u64, workload: Option<&st
             literal(name)
         )
     });
-    Inner(format!(
+    Inner::new(format!(
         "SELECT ('', toValidUTF8(user) AS who, toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, \
          {} AS called), toBool(query_kind = 'AsyncInsertFlush' OR user = '' OR exception_code = 0) AS are_lost, count() FROM system.query_log \
          WHERE {} AND is_initial_query AND query_kind IN ('Insert', 'AsyncInsertFlush') \

@@ -49,7 +49,7 @@ fn mutation_number() -> String {
 
 /// One row, with the clock and with the id and the rows of each running statement of a rebuild.
 pub(in crate::clickhouse) fn running(target: &TableName) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toUInt64(toUnixTimestamp64Milli(now64())), groupArray((initial_query_id, \
              if(query_kind = 'Select' AND is_initial_query AND position(query, {}) > 0, {ROWS_READ}, written_rows))) \
              FROM system.processes WHERE startsWith(initial_query_id, '{QUERY_PREFIX}')",
@@ -70,7 +70,7 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
     let or_sources =
         if ask.sources.is_empty() { String::new() } else { format!(" OR {}", among("table", &ask.sources)) };
     let mut reads = vec![
-        running(&ask.target).0,
+        running(&ask.target).text(),
         // Without a condition on the name alone, the server would print the definition of every table in these databases.
         format!(
             "SELECT database, name, toString(uuid), engine, engine_full, create_table_query FROM system.tables \
@@ -105,12 +105,12 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
             ));
         }
     }
-    reads.into_iter().map(Inner).collect()
+    reads.into_iter().map(Inner::new).collect()
 }
 
 /// A part stays listed for some minutes after a merge has replaced it (Y-12).
 pub(in crate::clickhouse) fn parts(table: &TableName, names: &[&str]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT {PART} FROM system.parts WHERE {} AND name IN ({})",
         among("table", std::slice::from_ref(table)),
         literals(names.iter().copied().chain([""]))
@@ -120,7 +120,7 @@ pub(in crate::clickhouse) fn parts(table: &TableName, names: &[&str]) -> Inner {
 /// Those of these columns that some part does not store. A patch has only the columns that it changes (Y-1).
 pub(in crate::clickhouse) fn unstored_columns(table: &TableName, columns: &[&str]) -> Inner {
     let columns = literals(columns.iter().copied());
-    Inner(format!(
+    Inner::new(format!(
         "SELECT missing FROM (SELECT DISTINCT arrayJoin(arrayFilter(it -> NOT has(stored, it), [{columns}])) AS missing \
          FROM (SELECT groupArrayIf(column, column IN ({columns})) AS stored FROM system.parts_columns \
          WHERE {} AND active AND rows > 0 AND NOT startsWith(partition_id, 'patch-') GROUP BY name))",
@@ -130,7 +130,7 @@ pub(in crate::clickhouse) fn unstored_columns(table: &TableName, columns: &[&str
 
 /// The fields of a `Refresh` (Y-9).
 pub(in crate::clickhouse) fn refreshes(views: &[TableName]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT database, view, toString(status), toUInt64(greatest(ifNull(next_refresh_time - now(), 0), 0)) FROM system.view_refreshes WHERE {}",
         among("view", views)
     ))
@@ -139,7 +139,7 @@ pub(in crate::clickhouse) fn refreshes(views: &[TableName]) -> Inner {
 /// The rows of patches that `total_rows` counts, as it does on 25.8.
 pub(in crate::clickhouse) fn counted_patch_rows(table: &TableName) -> Inner {
     let tables = std::slice::from_ref(table);
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toUInt64(least(patched, greatest(toInt64(total - stored), 0))) FROM (SELECT sum(rows) - patched AS stored, \
          sumIf(rows, startsWith(partition_id, 'patch-')) AS patched, ifNull((SELECT sum(total_rows) FROM system.tables WHERE {}), 0) AS total \
          FROM system.parts WHERE {} AND active)",
@@ -150,7 +150,7 @@ pub(in crate::clickhouse) fn counted_patch_rows(table: &TableName) -> Inner {
 
 pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
     // A command that is not text cannot be repeated.
-    Inner(format!(
+    Inner::new(format!(
         "SELECT if(isValidUTF8(command), command, ''), mapFromArrays(block_numbers.partition_id, block_numbers.number), {}, \
          {MUTATION_ID}, toUInt64(create_time) FROM system.mutations \
          WHERE database = {} AND table = {} AND is_done",
@@ -165,15 +165,15 @@ pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
 pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> Vec<Inner> {
     let settings = literals(settings.iter().copied().chain([logged::IGNORES_VIEW_ERRORS]));
     let mut reads = vec![
-        Inner(format!(
+        Inner::new(format!(
             "SELECT database, table, position, (name, type, default_kind, default_expression) FROM system.columns WHERE {}",
             among("table", all)
         )),
-        Inner(format!(
+        Inner::new(format!(
             "SELECT database, name, sorting_key, partition_key FROM system.tables WHERE {}",
             among("name", all)
         )),
-        Inner(format!(
+        Inner::new(format!(
             "SELECT name, value FROM (SELECT name, value FROM system.settings WHERE name IN ({settings}) \
              UNION ALL SELECT name, value FROM system.merge_tree_settings WHERE name IN ({}))",
             literals(WINDOWS)
@@ -184,7 +184,7 @@ pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> V
     // The list is slow to read.
     reads.extend(
         (all.len() > 2)
-            .then(|| Inner("SELECT lower(name) FROM system.functions WHERE is_aggregate".to_owned())),
+            .then(|| Inner::new("SELECT lower(name) FROM system.functions WHERE is_aggregate".to_owned())),
     );
     reads
 }
@@ -199,7 +199,7 @@ pub(in crate::clickhouse) fn allowance() -> Sql {
 
 /// The fields of a `Dictionary`. Its times have whole seconds, so one that was loaded just now counts as loaded again (Y-1).
 pub(in crate::clickhouse) fn dictionary(name: &TableName) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT type, cityHash64(toString(uuid), last_successful_update_time, if(last_successful_update_time + 2 > now(), rand64(), 0)) \
          FROM system.dictionaries WHERE {}",
         among("name", std::slice::from_ref(name))
@@ -220,7 +220,7 @@ pub(in crate::clickhouse) fn hidden_rows(target: &TableName, patch_rows: u64) ->
 }
 
 pub(in crate::clickhouse) fn paused_tables() -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name) FROM system.tables \
          WHERE {OWN_DATABASES} AND endsWith(engine, 'MergeTree') AND position(engine_full, {}) > 0",
         literal(&Mark::Pause.text())
@@ -230,14 +230,14 @@ pub(in crate::clickhouse) fn paused_tables() -> Inner {
 /// The running and the queued merges of these tables (Y-2).
 pub(in crate::clickhouse) fn merges(tables: &[TableName]) -> Inner {
     let merging = among("table", tables);
-    Inner(format!(
+    Inner::new(format!(
         "SELECT merge FROM (SELECT concat(table, '/', result_part_name) AS merge FROM system.merges WHERE {merging} AND NOT is_mutation \
          UNION ALL SELECT concat(table, '/', new_part_name) AS merge FROM system.replication_queue WHERE {merging} AND type = 'MERGE_PARTS')"
     ))
 }
 
 pub(in crate::clickhouse) fn merging_parts(name: &TableName) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT partition_id, parts FROM (SELECT partition_id, toUInt32(sum(num_parts - 1)) AS parts FROM system.merges \
          WHERE {} AND NOT is_mutation GROUP BY partition_id)",
         among("table", std::slice::from_ref(name))
@@ -269,7 +269,7 @@ pub(in crate::clickhouse) fn drop_candidate(name: &TableName) -> Sql {
 /// understood holds back its whole partition (Y-2).
 pub(in crate::clickhouse) fn uncommitted(keeper_path: &str) -> Inner {
     let blocks = literal(&format!("{}/block_numbers", keeper_path.trim_end_matches('/')));
-    Inner(format!(
+    Inner::new(format!(
         "SELECT splitByChar('/', path)[-1] AS id, min(toUInt64OrZero(replaceOne(name, 'block-', ''))) FROM system.zookeeper WHERE path IN \
          (SELECT concat(path, '/', name) FROM system.zookeeper WHERE path = {blocks} AND numChildren > 0) GROUP BY id"
     ))

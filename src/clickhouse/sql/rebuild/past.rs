@@ -8,7 +8,7 @@ use publication_protocol::sql::parse::TableName;
 /// When a table was created without rows, in milliseconds, if that was in the last week. A statement with IF NOT EXISTS may have
 /// found the table, so it counts only if it has synced a file to disk.
 pub(in crate::clickhouse) fn creation(table: &TableName) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT toUInt64(toUnixTimestamp64Milli(query_start_time_microseconds)) FROM system.query_log \
          WHERE event_date >= today() - 7 AND query_kind = 'Create' AND type = 'QueryFinish' AND {} AND {} AND NOT match({HEAD}, {}) \
          AND (ProfileEvents['FileSync'] > 0 OR NOT match(query, '(?i)NOT[[:space:]]+EXISTS')) \
@@ -31,7 +31,7 @@ pub(in crate::clickhouse) fn alterations(
     const REPLACES: &str = r"^\s*(?:ATTACH|REPLACE|CREATE\s+OR\s+REPLACE)\s+(?:TABLE|MATERIALIZED\s+VIEW)(?:\s+IF\s+NOT\s+EXISTS)?";
     let all = [std::slice::from_ref(target), sources, views].concat();
     let any = |tables: &[TableName]| Vec::from_iter(tables.iter().map(names)).join(" OR ");
-    Inner(format!(
+    Inner::new(format!(
         "SELECT query_kind FROM system.query_log WHERE {} \
          AND query_kind IN ('Alter', 'Delete', 'Update', 'Drop', 'Rename', 'Restore', 'Optimize', 'Create') AND ({}) \
          AND if(query_kind = 'Create', {} OR ({} AND NOT ({})), match({HEAD}, {})) LIMIT 1",

@@ -25,7 +25,7 @@ pub(super) fn pairs<'a>(names: impl IntoIterator<Item = &'a TableName>) -> Strin
 
 /// The row policies that may apply to these tables. A Merge table has those of the tables that it reads, which may be in any database.
 pub(in crate::clickhouse) fn policies(all: &[TableName]) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT database, table FROM (SELECT database, table FROM system.row_policies WHERE database IN ({}) UNION ALL \
          SELECT database, name FROM system.tables WHERE {} AND engine = 'Merge' AND 1 IN (SELECT 1 FROM system.row_policies))",
         literals(all.iter().map(|it| it.database.as_str())),

@@ -44,12 +44,12 @@ pub(in crate::clickhouse) fn reads(names: &Names) -> [Inner; 7] {
         format!("SELECT toUInt64OrZero(value) FROM system.server_settings WHERE {DROP_LIMIT}"),
         format!("SELECT name, toUInt64OrZero(value) FROM system.merge_tree_settings WHERE name IN ({})", literals(PART_LIMITS)),
     ]
-    .map(Inner)
+    .map(Inner::new)
 }
 
 /// What each partition of both tables has on each disk.
 pub(in crate::clickhouse) fn partitions(names: &Names) -> Inner {
-    Inner(format!(
+    Inner::new(format!(
         "SELECT table, disk_name, partition_id, sum(rows), sum(bytes_on_disk), sum(data_uncompressed_bytes) FROM system.parts \
          WHERE {} AND active AND rows > 0 GROUP BY table, disk_name, partition_id",
         both(names, "table")
@@ -60,7 +60,7 @@ pub(in crate::clickhouse) fn partitions(names: &Names) -> Inner {
 /// several shards, or if the table is not replicated.
 pub(in crate::clickhouse) fn shared_moves(names: &Names) -> Inner {
     let database = literal(&names.database);
-    Inner(format!(
+    Inner::new(format!(
         "SELECT cluster FROM system.clusters WHERE cluster = {database} \
          AND cluster IN (SELECT name FROM system.databases WHERE engine = 'Replicated') \
          AND (shard_num > 1 OR replica_num > 1 AND cluster NOT IN (SELECT database FROM system.replicas WHERE {}))",

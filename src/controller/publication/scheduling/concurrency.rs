@@ -7,8 +7,8 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// One pass is a handful of small queries to each replica.
-const OF_ONE_CLUSTER: usize = 8;
+/// The passes share most of their reads, so the servers get far fewer queries at a time.
+const OF_ONE_CLUSTER: usize = 32;
 
 type Cluster = ObjectRef<PublicationCluster>;
 type Publication = ObjectRef<ClusterPublication>;

@@ -65,7 +65,7 @@ async fn attempt(
     let operations = operations(set, resolved)?;
     // `operations` refuses a set without tables.
     let (first, metrics) = (operations[0], &ctx.shared.metrics);
-    let connection = Arc::new(connect(&ctx.shared.client, &first.cluster).await?.reusing_connections());
+    let connection = Arc::new(connect(&ctx.shared.client, &first.cluster).await?.for_a_pass());
     let queue = ctx.shared.queues.of(&first.cluster);
     let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now)).through(queue);
     let control = Metered::new(Authority::new(Arc::clone(&connection)), metrics);

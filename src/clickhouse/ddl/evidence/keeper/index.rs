@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reach {
     NextEntry,
-    NextDecade,
+    /// So many decades, which are numbers divided by ten.
+    Decades(u64),
 }
 
 /// Only a new listing forgets the entries that servers have deleted.
@@ -63,9 +64,13 @@ impl Index {
 
     /// What to read for these tokens, as numbers or as decades: their known entries, the newest entry and what follows it.
     pub(super) fn to_read(&self, tokens: &[&str], reach: Reach) -> Vec<u64> {
-        let step = if reach == Reach::NextDecade { 10 } else { 1 };
+        let (step, steps) = match reach {
+            Reach::NextEntry => (1, 1),
+            Reach::Decades(count) => (10, count),
+        };
         let known = self.tokens.iter().filter(|(_, token)| tokens.contains(&token.as_str()));
-        let numbers = known.map(|(number, _)| *number).chain([self.newest.number, self.newest.number + step]);
+        let newest = (0..=steps).map(|ahead| self.newest.number + ahead * step);
+        let numbers = known.map(|(number, _)| *number).chain(newest);
         numbers.map(|number| number / step).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
@@ -91,7 +96,7 @@ impl Index {
             Reach::NextEntry => {
                 u64::try_from(window.changes - self.changes) == Ok(next.newest.number - self.newest.number)
             }
-            Reach::NextDecade => next.next_number() / 10 <= self.newest.number / 10 + 1,
+            Reach::Decades(count) => next.next_number() / 10 <= self.newest.number / 10 + count,
         };
         (whole && ends && next.added <= TOKENS_MAX).then_some(next)
     }

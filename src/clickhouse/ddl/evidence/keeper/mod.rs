@@ -14,12 +14,14 @@ use crate::clickhouse::rows::NameRow;
 use crate::clickhouse::sql::{self, Sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
+use crate::clickhouse::transport::sharing::SharedReads;
+use futures::FutureExt;
 use index::{Index, Reach};
 use nodes::{NodeRow, Nodes};
 use parking_lot::{Mutex, MutexGuard};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::queue::QueueRow;
-use publication_protocol::types::identity::CorrelationToken;
+use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -27,6 +29,12 @@ use std::time::{Duration, Instant};
 
 /// How long the system table is used after a probe has failed.
 const PROBE_AGAIN: Duration = Duration::from_secs(600);
+
+/// A read that would have to reach further lists the queue instead.
+const DECADES_MAX: usize = 10;
+
+/// A key is a token, and whether a statement was sent with it. The nodes are missing if Keeper's queue could not be followed.
+static SHARED: SharedReads<(String, bool), Option<Nodes>> = SharedReads::new();
 
 /// Why DDL evidence comes from the system table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,8 +51,6 @@ pub enum Unproven {
 #[derive(Default)]
 pub struct KeeperQueue {
     known: Mutex<Known>,
-    /// Held during a listing: publications that need one at the same time share it.
-    listing: tokio::sync::Mutex<()>,
     /// Each statement that waits for its answer holds a clone.
     sending: Arc<()>,
 }
@@ -102,8 +108,8 @@ impl KeeperQueue {
         tokens: &[CorrelationToken],
     ) -> Result<Vec<QueueRow>, ReadFailure> {
         let path = self.known().path.clone();
-        let found = match path {
-            Some(path) => self.read(at, &path, tokens).await,
+        let found = match &path {
+            Some(path) => self.read(at, path, tokens).await,
             None => Ok(Found::Nothing),
         };
         let missing = match found {
@@ -113,8 +119,11 @@ impl KeeperQueue {
             found => matches!(found, Ok(Found::Missing)),
         };
         let rows = at.reader.in_table(at.endpoint, at.cluster, Entries::WithTokens(tokens)).await?;
-        // The entry has only just arrived, or the queue has moved.
-        if missing && tokens.iter().all(|token| rows.iter().any(|row| row.token == token.as_str())) {
+        // Unless the entry has only just arrived, the queue has moved.
+        if let Some(path) = path.filter(|_| missing)
+            && tokens.iter().all(|token| rows.iter().any(|row| row.token == token.as_str()))
+            && matches!(self.read(at, &path, tokens).await, Ok(Found::Missing))
+        {
             *self.known() = Known::default();
         }
         if self.needs_probe() {
@@ -124,6 +133,11 @@ impl KeeperQueue {
         Ok(rows)
     }
 
+    /// Whether a read is cheap enough to wait for a statement by repeating it.
+    pub(in crate::clickhouse) fn can_be_polled(&self) -> bool {
+        self.known().path.is_some()
+    }
+
     /// Notes that a statement is about to be sent. The caller keeps the result until the answer has come.
     pub(in crate::clickhouse) fn expect_entry(&self) -> Arc<()> {
         self.known().unread += 1;
@@ -131,51 +145,48 @@ impl KeeperQueue {
     }
 
     async fn read(&self, at: &At<'_>, path: &str, tokens: &[CorrelationToken]) -> Result<Found, ReadFailure> {
-        let wanted: Vec<&str> = tokens.iter().map(CorrelationToken::as_str).collect();
-        let sent: Vec<&str> =
-            tokens.iter().filter(|t| !t.is_unused()).map(CorrelationToken::as_str).collect();
-        let judged = |window: Nodes| match window.rows(at.cluster, &wanted) {
-            Some(rows) if sent.iter().all(|token| rows.iter().any(|row| row.token == *token)) => {
-                Found::Rows(rows)
-            }
-            Some(_) => Found::Missing,
-            None => Found::Nothing,
+        let keys = tokens.iter().map(|token| (token.as_str().to_owned(), !token.is_unused())).collect();
+        let read = |keys: BTreeSet<(String, bool)>| async move { self.follow(at, path, &keys).await }.boxed();
+        let (_, nodes) = SHARED.read((at.reader.connection, at.endpoint), path, keys, read).await?;
+        let wanted = Vec::from_iter(tokens.iter().map(CorrelationToken::as_str));
+        let Some(rows) = Option::as_ref(&nodes).and_then(|nodes| nodes.rows(at.cluster, &wanted)) else {
+            return Ok(Found::Nothing);
         };
-        let unread = std::mem::take(&mut self.known().unread);
-        let outdated = self.known().index.clone();
+        let is_there = |token: &CorrelationToken| {
+            token.is_unused() || rows.iter().any(|row| row.token == token.as_str())
+        };
+        Ok(if tokens.iter().all(is_there) { Found::Rows(rows) } else { Found::Missing })
+    }
+
+    /// Reads on from the newest entry of the index, and lists the queue if that is not enough.
+    async fn follow(
+        &self,
+        at: &At<'_>,
+        path: &str,
+        tokens: &BTreeSet<(String, bool)>,
+    ) -> Result<(ServerUuid, Option<Nodes>), ReadFailure> {
+        let wanted = Vec::from_iter(tokens.iter().map(|(token, _)| token.as_str()));
+        let any_was_sent = tokens.iter().any(|(_, was_sent)| *was_sent);
+        let (unread, sending) =
+            (std::mem::take(&mut self.known().unread), Arc::strong_count(&self.sending) - 1);
+        let decades = Reach::Decades((1 + (unread + sending) / 10).min(DECADES_MAX) as u64);
         // After a statement, the index is as new as the read before it. N-7 has had no such read.
-        let is_alone = !sent.is_empty() && unread <= 1 && Arc::strong_count(&self.sending) == 1;
-        let reaches: &[Reach] =
-            if is_alone { &[Reach::NextEntry, Reach::NextDecade] } else { &[Reach::NextDecade] };
-        for reach in reaches {
-            if let Some(index) = &outdated
-                && let Some(window) = self.window(at, path, index, &wanted, *reach).await?
+        let is_alone = any_was_sent && unread <= 1 && sending == 0;
+        let index = self.known().index.clone();
+        for reach in is_alone.then_some(Reach::NextEntry).into_iter().chain([decades]) {
+            if let Some(index) = &index
+                && let found @ (_, Some(_)) = self.window(at, path, index, &wanted, reach).await?
             {
-                return Ok(judged(window));
+                return Ok(found);
             }
         }
-        let listing = tokio::time::timeout(at.reader.connection.timeouts().read, self.listing.lock()).await;
-        let listing = listing.map_err(|_| ReadFailure::NoAnswer(Silence::TimedOut))?;
-        let newer = self
-            .known()
-            .index
-            .clone()
-            .filter(|now| outdated.as_ref().is_none_or(|old| !Arc::ptr_eq(old, now)));
-        let index = match newer {
-            Some(index) => index,
-            None => {
-                let index = at.index(path).await?;
-                self.known().index.clone_from(&index);
-                match index {
-                    // N-7 only asks whether the queue can be read.
-                    Some(_) if sent.is_empty() => return Ok(Found::Rows(Vec::new())),
-                    Some(index) => index,
-                    None => return Ok(Found::Nothing),
-                }
-            }
-        };
-        drop(listing);
-        Ok(self.window(at, path, &index, &wanted, Reach::NextDecade).await?.map_or(Found::Nothing, judged))
+        let (server, index) = at.index(path).await?;
+        self.known().index.clone_from(&index);
+        match index {
+            Some(index) if any_was_sent => self.window(at, path, &index, &wanted, Reach::Decades(2)).await,
+            // N-7 only asks whether the queue can be read.
+            index => Ok((server, index.map(|_| Nodes::default()))),
+        }
     }
 
     /// Reads every entry that can have one of the tokens, or returns `None` if the index is too old to tell.
@@ -186,14 +197,13 @@ impl KeeperQueue {
         index: &Index,
         tokens: &[&str],
         reach: Reach,
-    ) -> Result<Option<Nodes>, ReadFailure> {
+    ) -> Result<(ServerUuid, Option<Nodes>), ReadFailure> {
         let query = if reach == Reach::NextEntry { sql::queue_entries } else { sql::queue_window };
-        let window = at.nodes(&query(path, &index.to_read(tokens, reach), tokens)).await?;
+        let (server, window) = at.nodes(&query(path, &index.to_read(tokens, reach), tokens)).await?;
         // Concurrent reads may store theirs in any order: each index is checked again by the read that uses it.
-        Ok(index.after(&window, reach).map(|next| {
-            self.known().index = Some(Arc::new(next));
-            window
-        }))
+        let Some(next) = index.after(&window, reach) else { return Ok((server, None)) };
+        self.known().index = Some(Arc::new(next));
+        Ok((server, Some(window)))
     }
 
     /// The probe, on rows that the system table has given.
@@ -208,9 +218,9 @@ impl KeeperQueue {
         let paths = at.reader.connection.read::<NameRow>(at.endpoint, &sql::queue_paths()).await;
         for row in paths.map_err(Unproven::Unread)?.1 {
             let path = row.name.trim_end_matches('/');
-            let Some(index) = at.index(path).await.map_err(Unproven::Unread)? else { continue };
-            let window =
-                self.window(at, path, &index, &[token], Reach::NextDecade).await.map_err(Unproven::Unread)?;
+            let (_, Some(index)) = at.index(path).await.map_err(Unproven::Unread)? else { continue };
+            let (_, window) =
+                self.window(at, path, &index, &[token], Reach::Decades(2)).await.map_err(Unproven::Unread)?;
             let read = window.and_then(|window| window.rows(at.cluster, &[token]));
             if read.is_some_and(|read| read.iter().collect::<BTreeSet<_>>() == shown) {
                 self.known().path = Some(path.to_owned());
@@ -233,13 +243,14 @@ pub(super) struct At<'a> {
 }
 
 impl At<'_> {
-    async fn index(&self, path: &str) -> Result<Option<Arc<Index>>, ReadFailure> {
-        Ok(Index::of(&self.nodes(&sql::queue_listing(path)).await?).map(Arc::new))
+    async fn index(&self, path: &str) -> Result<(ServerUuid, Option<Arc<Index>>), ReadFailure> {
+        let (server, listing) = self.nodes(&sql::queue_listing(path)).await?;
+        Ok((server, Index::of(&listing).map(Arc::new)))
     }
 
-    async fn nodes(&self, query: &Sql) -> Result<Nodes, ReadFailure> {
+    async fn nodes(&self, query: &Sql) -> Result<(ServerUuid, Nodes), ReadFailure> {
         self.reader.count_scan();
-        let (_, rows) = self.reader.connection.read::<NodeRow>(self.endpoint, query).await?;
-        Ok(Nodes::of(rows))
+        let (server, rows) = self.reader.connection.read::<NodeRow>(self.endpoint, query).await?;
+        Ok((server, Nodes::of(rows)))
     }
 }

@@ -1,5 +1,5 @@
 use super::index::Index;
-use super::index::Reach::{NextDecade, NextEntry};
+use super::index::Reach::{Decades, NextEntry};
 use super::nodes::{Entry, HostResult, Nodes};
 use publication_protocol::observation::queue::{HostResult as Judged, host_result};
 
@@ -34,9 +34,9 @@ fn index() -> Index {
 // proves: N-8, D-3
 #[test]
 fn a_read_covers_every_known_entry_of_the_token_and_the_newest() {
-    assert_eq!(index().to_read(&["ours"], NextDecade), [0, 4, 12, 13]);
+    assert_eq!(index().to_read(&["ours"], Decades(1)), [0, 4, 12, 13]);
     let window = nodes(1380, foreign(125..=137).chain([entry(138, "ours")]));
-    assert_eq!(index().after(&window, NextDecade).unwrap().to_read(&["ours"], NextDecade), [0, 4, 13, 14]);
+    assert_eq!(index().after(&window, Decades(1)).unwrap().to_read(&["ours"], Decades(1)), [0, 4, 13, 14]);
     assert!(Index::of(&nodes(1, [])).is_none());
     assert!(Index::of(&nodes(10, [Entry { name: "query--000000001".into(), ..entry(1, "") }])).is_none());
 }
@@ -44,7 +44,7 @@ fn a_read_covers_every_known_entry_of_the_token_and_the_newest() {
 // proves: N-8, D-3
 #[test]
 fn a_read_that_may_have_missed_an_entry_is_not_used() {
-    let used = |changed, entries: Vec<Entry>| index().after(&nodes(changed, entries), NextDecade).is_some();
+    let used = |changed, entries: Vec<Entry>| index().after(&nodes(changed, entries), Decades(1)).is_some();
     assert!(used(1250, foreign([125]).collect()), "nothing has changed");
     assert!(used(1260, foreign(125..=127).collect()), "one more was created during the read");
     assert!(!used(1400, foreign(125..=139).collect()), "there is an entry beyond the window");
@@ -59,9 +59,9 @@ fn a_read_that_may_have_missed_an_entry_is_not_used() {
     assert!(!used(1251, vec![Entry { created: 1251, ..entry(125, "") }]), "the same, within a second");
     assert!(!used(0, foreign(125..=126).collect()), "this Keeper does not track changes");
     let after_deletion = Index::of(&nodes(1255, foreign([125]))).unwrap();
-    assert!(after_deletion.after(&nodes(1255, foreign([125])), NextDecade).is_some());
+    assert!(after_deletion.after(&nodes(1255, foreign([125])), Decades(1)).is_some());
     assert!(
-        after_deletion.after(&nodes(1250, foreign([125])), NextDecade).is_none(),
+        after_deletion.after(&nodes(1250, foreign([125])), Decades(1)).is_none(),
         "a restore undid the deletion"
     );
 }
