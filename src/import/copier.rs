@@ -125,10 +125,11 @@ impl<'a> Copier<'a> {
 
     async fn settle_batch(&self, ids: &[String], mode: Mode) -> Result<Settled> {
         let (mut open, mut differed) = (Vec::from_iter(ids), BTreeSet::new());
-        let mut listing = self.list().await?;
+        let all = open.clone();
+        let mut listing = self.list(&all).await?;
         for _ in 0..TRIES_MAX {
             self.review(&open, &listing);
-            listing = self.compare_doubts(&open, listing, mode).await?;
+            listing = self.compare_doubts(&open, &all, listing, mode).await?;
             if matches!(mode, Mode::Check | Mode::CheckPublished) {
                 break;
             }
@@ -136,7 +137,7 @@ impl<'a> Copier<'a> {
                 let is_second = differed.contains(id);
                 self.cut(id, &listing, mode).into_iter().map(move |unit| Job { id, unit, is_second })
             }));
-            let (now, differing) = self.copy_slices(&jobs, &listing).await?;
+            let (now, differing) = self.copy_slices(&jobs, &all, &listing).await?;
             self.review(&open, &now);
             open.retain(|id| {
                 let source = now.source.of(id);
@@ -162,8 +163,14 @@ impl<'a> Copier<'a> {
         Ok(each.max().unwrap_or(Settled::Equal))
     }
 
-    /// Compares what may be equal although the marks do not show it. Gives a listing from after that.
-    async fn compare_doubts(&self, ids: &[&String], before: Listing, mode: Mode) -> Result<Listing> {
+    /// Compares what may be equal although the marks do not show it. Gives a listing of the batch from after that.
+    async fn compare_doubts(
+        &self,
+        ids: &[&String],
+        batch: &[&String],
+        before: Listing,
+        mode: Mode,
+    ) -> Result<Listing> {
         let (mut proofs, mut has_borders) = (Vec::new(), false);
         for id in ids {
             let sides = before.of(id);
@@ -181,7 +188,7 @@ impl<'a> Copier<'a> {
                 proofs.push((id, Proof { unit, copy: sides.copy(unit.index), expires_seconds: None }));
             }
         }
-        let now = if has_borders { self.list().await? } else { before.clone() };
+        let now = if has_borders { self.list(batch).await? } else { before.clone() };
         for (id, proof) in proofs {
             self.with(id, |it| it.prove(proof, &before.source.of(id), &now.source.of(id), self.rules));
         }
@@ -231,6 +238,7 @@ impl<'a> Copier<'a> {
     async fn copy_slices<'j>(
         &self,
         jobs: &[Job<'j>],
+        batch: &[&String],
         before: &Listing,
     ) -> Result<(Listing, BTreeSet<&'j String>)> {
         if jobs.is_empty() {
@@ -242,11 +250,11 @@ impl<'a> Copier<'a> {
         // An INSERT that is given up would go on, so all of them end before an error counts.
         let inserted = futures::future::join_all(jobs.iter().map(|job| self.insert(job, before))).await;
         inserted.into_iter().collect::<Result<()>>()?;
-        let after = self.list().await?;
+        let after = self.list(batch).await?;
         let verdicts = try_join_all(jobs.iter().map(|job| self.verify(job, before, &after))).await?;
         let is_final = jobs.iter().all(|it| it.unit.blocks == Blocks::ALL)
             && !verdicts.iter().any(|it| matches!(it, Verdict::Different(_)));
-        let now = if is_final { after } else { self.list().await? };
+        let now = if is_final { after } else { self.list(batch).await? };
         let mut differing = BTreeSet::new();
         for (&Job { id, unit, is_second }, verdict) in jobs.iter().zip(verdicts) {
             let (old, new) = (before.source.of(id), now.source.of(id));
@@ -342,7 +350,8 @@ impl<'a> Copier<'a> {
     /// Adds the later slices of these partitions to the working table. Every new replica must have fetched them.
     /// Tells whether each is known to be equal then. The others are compared whole in the next pass.
     pub(super) async fn add_slices(&self, ids: &[String]) -> Result<bool> {
-        let (before, new, working) = (self.list().await?, &self.shard.new, &self.table.copy);
+        let batch = Vec::from_iter(ids);
+        let (before, new, working) = (self.list(&batch).await?, &self.shard.new, &self.table.copy);
         self.review(&Vec::from_iter(ids), &before);
         let sliced = ids.iter().filter(|id| self.with(id, |it| it.slices()) > 1);
         let added = super::each(sliced, async |id| {
@@ -360,7 +369,7 @@ impl<'a> Copier<'a> {
                 .await?
                 .map_or(Ok(()), |why| Err(Unavailable(why)))?;
         }
-        let (after, mut are_known) = (self.list().await?, true);
+        let (after, mut are_known) = (self.list(&batch).await?, true);
         for (id, partition) in added {
             let gained = new.attached_after(working, id, before.copies[0].of(id).last_block()).await?;
             let is_intact = !partition.may_lose_a_row(Self::expiry_horizon(self.shard));
@@ -441,18 +450,21 @@ impl<'a> Copier<'a> {
     }
 
     /// Reads the source's marks, which for a Log table come from its rows.
-    pub(super) async fn source_marks(&self) -> Result<Marks> {
+    pub(super) async fn source_marks(&self, partitions: Option<&[&String]>) -> Result<Marks> {
         let (old, name) = (&self.shard.old, &self.source.name);
         match self.source.is_log() {
             true => old.marks_by_rows(name, &self.table.columns).await,
-            false => old.marks_of(name, self.shared.may_get_late_blocks(self.source)).await,
+            false => old.marks_of(name, partitions, self.shared.may_get_late_blocks(self.source)).await,
         }
     }
 
-    async fn list(&self) -> Result<Listing> {
+    /// A table may have many more parts than these partitions have, so the others are left out.
+    async fn list(&self, ids: &[&String]) -> Result<Listing> {
         let tables = [&self.table.copy].into_iter().chain(self.copy.slice_tables());
-        let (source, mut new) =
-            futures::try_join!(self.source_marks(), self.shard.new.marks(tables, |_| false))?;
+        let (source, mut new) = futures::try_join!(
+            self.source_marks(Some(ids)),
+            self.shard.new.marks(tables, Some(ids), |_| false)
+        )?;
         Ok(self.copy.listing(source, &self.table.copy, &mut new))
     }
 

@@ -249,10 +249,11 @@ impl Endpoint {
         Ok(Marks::whole(rows, checksum))
     }
 
-    /// Gives the marks of these tables. Those of `open` tables may still get late blocks.
+    /// Gives the marks of these tables, in these partitions or else in all. Those of `open` tables may still get late blocks.
     pub(super) async fn marks(
         &self,
         tables: impl IntoIterator<Item = &String>,
+        partitions: Option<&[&String]>,
         is_open: impl Fn(&str) -> bool,
     ) -> Result<BTreeMap<String, Marks>> {
         #[derive(Deserialize)]
@@ -261,8 +262,12 @@ impl Endpoint {
             partition_id: String,
             parts: Vec<Part>,
         }
+        let listed = partitions.map_or_else(String::new, |ids| {
+            let ids = Vec::from_iter(ids.iter().map(|id| literal(id))).join(", ");
+            format!(" AND (has([{ids}], partition_id) OR startsWith(partition_id, 'patch-'))")
+        });
         let select = format!(
-            "SELECT table, partition_id, groupArray(tuple({})) AS parts FROM system.parts WHERE active AND {} GROUP BY table, partition_id",
+            "SELECT table, partition_id, groupArray(tuple({})) AS parts FROM system.parts WHERE active AND {}{listed} GROUP BY table, partition_id",
             Part::FIELDS,
             self.among(tables)
         );
@@ -299,8 +304,13 @@ impl Endpoint {
         }
     }
 
-    pub(super) async fn marks_of(&self, table: &String, is_open: bool) -> Result<Marks> {
-        Ok(self.marks([table], |_| is_open).await?.remove(table).unwrap_or_default())
+    pub(super) async fn marks_of(
+        &self,
+        table: &String,
+        partitions: Option<&[&String]>,
+        is_open: bool,
+    ) -> Result<Marks> {
+        Ok(self.marks([table], partitions, |_| is_open).await?.remove(table).unwrap_or_default())
     }
 }
 

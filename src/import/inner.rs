@@ -90,7 +90,7 @@ impl Table {
             let new = &shared.source.shards[copy.shard].new;
             match new.fetched(&new.own, [table], shared.patience).await? {
                 Some(why) => Err(Unavailable(format!("on the new cluster, {why}"))),
-                None => new.marks_of(table, false).await,
+                None => new.marks_of(table, None, false).await,
             }
         });
         futures::future::try_join_all(each).await

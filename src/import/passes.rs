@@ -115,8 +115,8 @@ impl Import<'_> {
             let copies =
                 own.iter().flat_map(|(table, copy)| [&table.copy].into_iter().chain(copy.slice_tables()));
             futures::try_join!(
-                shard.old.marks(sources.keys().copied(), is_open),
-                shard.new.marks(copies, |_| false)
+                shard.old.marks(sources.keys().copied(), None, is_open),
+                shard.new.marks(copies, None, |_| false)
             )
         });
         let (mut marks, mut open) = (try_join_all(each_shard).await?, Vec::new());
@@ -126,7 +126,7 @@ impl Import<'_> {
                 let (old, new) = &mut marks[copy.shard];
                 let source = match &copy.source {
                     Some(source) if source.is_log() => {
-                        Some(Copier::new(shared, table, copy, source).source_marks().await?)
+                        Some(Copier::new(shared, table, copy, source).source_marks(None).await?)
                     }
                     source => source.as_ref().and_then(|it| old.remove(&it.name)),
                 };

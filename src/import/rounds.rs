@@ -4,7 +4,7 @@ use super::copier::Copier;
 use super::rules::marks::Mark;
 use super::rules::slices::Partition;
 use super::table::{ShardCopy, Table};
-use super::{Import, Result};
+use super::{Import, Result, each_statement};
 use crate::author::Error::Refused;
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -17,9 +17,12 @@ const SHORT_BYTES: u64 = 16 << 20;
 const LONG_ROUNDS_MAX: usize = 3;
 /// The source rests for this long between two rounds, while the writers are being stopped.
 const REST: Duration = Duration::from_secs(2);
-/// What follows the last copy takes about this many seconds, and so many more for each table.
-const PUBLISHING_SECONDS: f64 = 1.5;
-const SECONDS_PER_TABLE: f64 = 0.35;
+/// What follows the last copy takes about this many seconds for one table.
+const PUBLISHING_SECONDS: f64 = 1.0;
+/// Each table then costs the new servers about as much as so many reads of its definition.
+const READS_PER_TABLE: f64 = 6.0;
+/// So many of those reads are timed together, which also shows how many the servers can do at once.
+const TIMED_READS: usize = 16;
 
 /// A partition that is worth slices, as of the last pass.
 struct Large<'a, 'p> {
@@ -89,10 +92,14 @@ impl Import<'_> {
     }
 
     /// Gives the seconds for which the writers would have to stop now.
-    pub(crate) fn estimate(&self) -> f64 {
-        let published = self.tables.iter().filter(|it| !it.is_live() && it.report.borrow().rows > 0).count();
+    pub(crate) async fn estimate(&self) -> Result<f64> {
+        let published =
+            Vec::from_iter(self.tables.iter().filter(|it| !it.is_live() && it.report.borrow().rows > 0));
+        let (begun, timed) = (Instant::now(), published.iter().cycle().take(TIMED_READS));
+        each_statement(timed, async |table| self.shared.destination.target(&table.live).await).await?;
+        let per_table = READS_PER_TABLE * begun.elapsed().as_secs_f64() / TIMED_READS as f64;
         let rest = self.last_round + self.time_of_whole_partitions();
-        rest.as_secs_f64() + PUBLISHING_SECONDS + SECONDS_PER_TABLE * published as f64
+        Ok(rest.as_secs_f64() + PUBLISHING_SECONDS + per_table * published.len() as f64)
     }
 
     /// Gives a warning for each table that has a large partition which the pause would read whole.

@@ -1,86 +1,70 @@
-//! Many publications at once: 200 on 50 targets.
+//! Many publications at once, against the same statements by hand, table after table.
 
 use std::time::{Duration, Instant};
 
-use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use publication_e2e::error::Error;
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Result};
 
 use crate::bed::{self, DATABASE, ROWS, SPACE, cpu_ms, servers_cpu_ms};
-use crate::figures::Figure;
+use crate::figures::{Figure, ms};
+use crate::hand::{by_hand, queries};
+use crate::idle::memory;
 
-const GENERATIONS: usize = 4;
 const AT_ONCE: usize = 8;
-const ENDS_WITHIN: Duration = Duration::from_secs(900);
-
-fn targets() -> usize {
-    bed::sized(50, 5)
-}
-
-fn target(number: usize) -> String {
-    format!("t{number:02}")
-}
+const ENDS_WITHIN: Duration = Duration::from_secs(600);
 
 pub async fn measure() -> Result<Vec<Figure>> {
-    let mut env = bed::start_dropping("crowd", 2, false).await?;
-    // The generations of a target are created and published in no fixed order.
-    bed::change_cluster(&env, |cluster| cluster["spec"]["staleCandidates"] = "Allow".into()).await?;
-    let all = (0..GENERATIONS).flat_map(|generation| (0..targets()).map(move |at| (target(at), generation)));
-    let all: Vec<(String, usize)> = all.collect();
-    for at in 0..targets() {
-        env.cluster.table_with_rows(DATABASE, &target(at), ROWS, 0).await?;
+    let env = bed::start_dropping("crowd", 2, false).await?;
+    bed::as_after_init(&env).await?;
+    let count = bed::chosen("BENCH_TABLES", bed::sized(200, 5))?;
+    let targets = Vec::from_iter((0..count).map(|number| format!("t{number:03}")));
+    each(&targets, async |target| env.cluster.table_with_rows(DATABASE, target, ROWS, 0).await).await?;
+
+    each(&targets, async |target| bed::candidate(&env, target, 1).await.map(drop)).await?;
+    let mut hand = Duration::ZERO;
+    for target in &targets {
+        hand += by_hand(&env, target, &bed::publication(target, 1).candidate).await?;
     }
-    let candidates = stream::iter(&all).map(|(target, generation)| bed::candidate(&env, target, *generation));
-    candidates.buffer_unordered(AT_ONCE).try_collect::<Vec<_>>().await?;
+
+    each(&targets, async |target| bed::candidate(&env, target, 2).await.map(drop)).await?;
     let pid = env.operator(0)?.process().pid();
-    let servers = servers_cpu_ms(&env)?;
-    let (cpu, keeper, begun) = (cpu_ms(pid)?, env.keeper_requests().await?, Instant::now());
-    let made = stream::iter(&all).map(|(target, generation)| {
-        env.control_plane.create(Kind::Publication, SPACE, bed::publication(target, *generation).manifest())
-    });
-    made.buffered(AT_ONCE).try_collect::<Vec<_>>().await?;
-    eventually(ENDS_WITHIN, "all have Succeeded", || async {
-        let found = env.control_plane.api(Kind::Publication, SPACE).list(&Default::default()).await;
-        let found = found.map_err(|error| Error::other("list", error))?.items;
-        if let Some(failed) = found.iter().find(|object| object.data["status"]["outcome"] == "Failed") {
-            return Err(Error::other("a publication failed", &failed.data["status"]["error"]));
-        }
-        let done = found.iter().filter(|object| object.data["status"]["outcome"] == "Succeeded").count();
-        // Listing them all is work for the same two cores.
-        if done < all.len() {
-            tokio::time::sleep(Duration::from_millis(500)).await;
-        }
-        Ok(Seen::when(done == all.len(), format!("{done} of {}", all.len())))
-    })
-    .await?;
+    let (sent, keeper) = (queries(&env).await?, env.keeper_requests().await?);
+    let (cpu, servers, begun) = (cpu_ms(pid)?, servers_cpu_ms(&env)?, Instant::now());
+    let create = async |target: &str| {
+        env.control_plane
+            .create(Kind::Publication, SPACE, bed::publication(target, 2).manifest())
+            .await
+            .map(drop)
+    };
+    each(&targets, create).await?;
+    for target in &targets {
+        succeeds(&env, &bed::publication(target, 2).name).await?;
+    }
     let (took, cpu, servers) = (begun.elapsed(), cpu_ms(pid)? - cpu, servers_cpu_ms(&env)? - servers);
-    let (count, keeper) = (all.len() as f64, env.keeper_requests().await? - keeper);
+    let (keeper, sent) = (env.keeper_requests().await? - keeper, queries(&env).await? - sent);
+    let count = count as f64;
     Ok(vec![
-        Figure::new("200 publications on 50 targets: lost slots", "count", lost(&env).await? as f64)
-            .goal(0.0),
-        Figure::new("200 publications on 50 targets: all done", "s", took.as_secs_f64()).goal(50.0),
+        Figure::new(format!("{count} publications at once"), "ms", ms(took))
+            .against(ms(hand))
+            .goal_times(1.5),
+        Figure::new("queries for each", "count", sent as f64 / count).goal(20.0),
         Figure::new("the operator's processor time for each", "ms", cpu / count),
         Figure::new("the servers' processor time for each", "ms", servers / count),
         Figure::new("Keeper requests for each", "count", keeper as f64 / count),
+        Figure::new("the operator's peak memory", "MiB", memory(pid, "VmHWM:")?),
     ])
 }
 
-/// Targets whose record is not at its end, or not of what the members serve.
-async fn lost(env: &Environment) -> Result<usize> {
-    let slots = env.slots().await?;
-    let served = try_join_all((0..targets()).map(async |at| {
-        let target = target(at);
-        let tables = env.cluster.uuid_map(DATABASE, &[&target]).await?;
-        let slot = slots.iter().find(|slot| slot.payload.to_string().contains(&format!("\"{target}\"")));
-        Ok::<_, Error>(slot.is_some_and(|slot| {
-            let desired = slot.desired()["uuid"].as_str().unwrap_or_default();
-            slot.phase == "COMPLETED"
-                && tables.iter().all(|t| t.get(&target).is_some_and(|u| u.to_string() == desired))
-        }))
-    }))
-    .await?;
-    Ok(served.iter().filter(|served| !**served).count())
+async fn each(targets: &[String], work: impl AsyncFn(&str) -> Result<()>) -> Result<()> {
+    stream::iter(targets).map(|target| work(target)).buffered(AT_ONCE).try_collect().await
+}
+
+async fn succeeds(env: &Environment, name: &str) -> Result<()> {
+    let ended = |object: &serde_json::Value| {
+        object["status"]["outcome"].is_string().then(|| object["status"].clone())
+    };
+    let status = env.wait_for(Kind::Publication, SPACE, name, ENDS_WITHIN, "an outcome", ended).await?;
+    if status["outcome"] == "Succeeded" { Ok(()) } else { Err(Error::other(name, &status["error"])) }
 }

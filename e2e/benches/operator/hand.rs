@@ -14,12 +14,10 @@ use crate::figures::{Figure, ms, percentile};
 const WARM_UP: usize = 1;
 const BY_HAND: &str = "by_hand";
 const PUBLISHED: &str = "published";
-/// Entries that a short queue keeps between two publications.
-const SHORT: usize = 10;
 
 pub async fn short_queue() -> Result<Vec<Figure>> {
     let mut bench = Bench::start("short", 2).await?;
-    let mut figures = bench.compare(sized(20, 2), Some(SHORT)).await?.figures("short queue", Some(3.0))?;
+    let mut figures = bench.compare(sized(20, 2)).await?.figures("short queue", Some(2.5))?;
     figures.extend(crate::profile::of_first_member(&bench.env, bench.published).await?);
     Ok(figures)
 }
@@ -27,12 +25,12 @@ pub async fn short_queue() -> Result<Vec<Figure>> {
 pub async fn long_queue() -> Result<Vec<Figure>> {
     let mut bench = Bench::start("long", 2).await?;
     bench.env.fill_queue(sized(1_000, 30)).await?;
-    bench.compare(sized(20, 2), None).await?.figures("1,000 entries", Some(3.0))
+    bench.compare(sized(20, 2)).await?.figures("1,000 entries", Some(2.5))
 }
 
 pub async fn eight_members() -> Result<Vec<Figure>> {
     let mut bench = Bench::start("members", sized(8, 3)).await?;
-    let mut figures = bench.compare(sized(5, 1), Some(SHORT)).await?.figures("8 members", None)?;
+    let mut figures = bench.compare(sized(5, 1)).await?.figures("8 members", None)?;
     bed::through_proxies(&bench.env).await?;
     bed::candidate(&bench.env, PUBLISHED, bench.published).await?;
     let trips = bench.env.count_round_trips()?;
@@ -41,26 +39,29 @@ pub async fn eight_members() -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Other tables in the published database, on every member. One in ten is replicated.
+/// Other tables in the published database, on every member. One in ten is replicated, and one in ten has a materialized view.
 pub async fn many_tables() -> Result<Vec<Figure>> {
     let mut bench = Bench::start("tables", 2).await?;
-    let (mut figures, mut created) = (Vec::new(), 0);
-    for (name, tables) in [("200 tables", sized(200, 5)), ("2,000 tables", sized(2_000, 12))] {
-        let cluster = &bench.env.cluster;
-        let creates = stream::iter(created..tables).map(|number| async move {
-            let engine = match number % 10 {
-                0 => format!("ReplicatedMergeTree('/clickhouse/other/{number}', '{{replica}}')"),
-                _ => "MergeTree".to_owned(),
-            };
-            let create =
-                format!("CREATE TABLE {DATABASE}.other_{number} (id UInt64) ENGINE = {engine} ORDER BY id");
-            cluster.sql_everywhere(&create).await
-        });
-        creates.buffer_unordered(4).try_collect::<Vec<()>>().await?;
-        created = tables;
-        figures.extend(bench.compare(sized(5, 1), Some(SHORT)).await?.figures(name, Some(2.5))?);
-    }
-    Ok(figures)
+    let cluster = &bench.env.cluster;
+    let creates = stream::iter(0..sized(1_000, 12)).map(|number| async move {
+        let table = format!("{DATABASE}.other_{number}");
+        let engine = match number % 10 {
+            0 => format!("ReplicatedMergeTree('/clickhouse/other/{number}', '{{replica}}')"),
+            _ => "MergeTree".to_owned(),
+        };
+        cluster
+            .sql_everywhere(&format!("CREATE TABLE {table} (id UInt64) ENGINE = {engine} ORDER BY id"))
+            .await?;
+        if number % 10 == 1 {
+            let view =
+                format!("CREATE MATERIALIZED VIEW {table}_view ENGINE = Null AS SELECT id FROM {table}");
+            cluster.sql_everywhere(&view).await?;
+        }
+        Ok(())
+    });
+    let created: Result<()> = creates.buffer_unordered(4).try_collect().await;
+    created?;
+    bench.compare(sized(10, 1)).await?.figures("1,000 tables and 100 views", Some(2.5))
 }
 
 struct Bench {
@@ -109,20 +110,15 @@ impl Bench {
         Ok(Self { env, published: 0 })
     }
 
-    /// `keep`: before each publication, the queue is cut down to its newest entries.
-    async fn compare(&mut self, repetitions: usize, keep: Option<usize>) -> Result<Costs> {
+    async fn compare(&mut self, repetitions: usize) -> Result<Costs> {
         let (env, mut costs) = (&self.env, Costs::default());
         for repetition in 0..WARM_UP + repetitions {
             let number = self.published;
             self.published += 1;
-            if let Some(keep) = keep {
-                let entries = env.ddl_entries().await?.into_iter().rev().skip(keep);
-                env.keeper().forget_in_queue(entries.map(|entry| entry.name)).await?;
-            }
             let candidate = bed::candidate(env, BY_HAND, number).await?;
             bed::candidate(env, PUBLISHED, number).await?;
             let cpu = servers_cpu_ms(env)?;
-            let by_hand = by_hand(env, &candidate).await?;
+            let by_hand = by_hand(env, BY_HAND, &candidate).await?;
             let by_hand_cpu = servers_cpu_ms(env)? - cpu;
             let before = (queries(env).await?, env.keeper_requests().await?);
             let cpu = servers_cpu_ms(env)?;
@@ -141,7 +137,7 @@ impl Bench {
 }
 
 /// That the operator has sent so far, by the servers' query logs.
-async fn queries(env: &Environment) -> Result<u64> {
+pub async fn queries(env: &Environment) -> Result<u64> {
     env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
     let count = format!(
         "SELECT count() FROM system.query_log WHERE user = '{PUBLISHER}' AND http_method > 0 AND type != 'QueryStart'"
@@ -153,12 +149,13 @@ async fn queries(env: &Environment) -> Result<u64> {
     Ok(queries)
 }
 
-async fn by_hand(env: &Environment, candidate: &str) -> Result<Duration> {
+/// Swaps the target with its candidate, and drops the old table.
+pub async fn by_hand(env: &Environment, target: &str, candidate: &str) -> Result<Duration> {
     let on = &env.cluster.spec.cluster;
     let retired = candidate.replace("__pub_", "__retired_");
     let begun = Instant::now();
     for statement in [
-        format!("EXCHANGE TABLES {DATABASE}.{BY_HAND} AND {DATABASE}.{candidate} ON CLUSTER {on}"),
+        format!("EXCHANGE TABLES {DATABASE}.{target} AND {DATABASE}.{candidate} ON CLUSTER {on}"),
         format!("RENAME TABLE {DATABASE}.{candidate} TO {DATABASE}.{retired} ON CLUSTER {on}"),
         format!("DROP TABLE {DATABASE}.{retired} ON CLUSTER {on}"),
     ] {

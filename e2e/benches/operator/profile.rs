@@ -10,7 +10,7 @@ use crate::figures::Figure;
 const OF_A_PUBLICATION: [(&str, &str); 10] = [
     ("statements", "^(EXCHANGE|RENAME|DROP)"),
     ("record writes", "^(INSERT|ALTER)"),
-    ("ages and last writes", "czxid, pzxid"),
+    ("last writes", "max[(]pzxid[)], max[(]mzxid"),
     ("DDL queue", "system.zookeeper|system.distributed_ddl_queue"),
     ("preflight", "system.grants"),
     ("writers", "system.processes"),

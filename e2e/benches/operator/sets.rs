@@ -1,4 +1,4 @@
-//! A set of 10 tables against 10 single publications, and how long a reader sees old and new tables together.
+//! A set of 10 tables against the same statements by hand and against 10 single publications, and how long a reader sees old and new tables together.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -11,6 +11,7 @@ use publication_e2e::{Environment, Result};
 
 use crate::bed::{self, DATABASE, ROWS};
 use crate::figures::{Figure, ms, percentile};
+use crate::hand::by_hand;
 
 const READ_EVERY: Duration = Duration::from_millis(10);
 
@@ -18,7 +19,7 @@ const READ_EVERY: Duration = Duration::from_millis(10);
 #[derive(Clone, Copy)]
 enum Way {
     Set,
-    InARow,
+    ByHand,
     AtOnce,
 }
 
@@ -35,10 +36,6 @@ pub async fn measure() -> Result<Vec<Figure>> {
             generation += 1;
             try_join_all(targets.iter().map(|target| bed::candidate(&env, target, generation))).await?;
             let tables: Vec<_> = targets.iter().map(|target| bed::publication(target, generation)).collect();
-            // Each way finds the same short queue.
-            let entries = env.keeper().all_ddl_entries().await?;
-            let finished = entries.into_iter().filter(publication_e2e::ddl::DdlEntry::is_terminal_everywhere);
-            env.keeper().forget_in_queue(finished.map(|entry| entry.name)).await?;
             times.push(ms(if read {
                 mixed(&env, way, &tables).await?
             } else {
@@ -49,11 +46,10 @@ pub async fn measure() -> Result<Vec<Figure>> {
     };
     // The reader takes processor time, so it has rounds of its own.
     let (mixed_set, mixed_singles) = (median(Way::Set, true).await?, median(Way::AtOnce, true).await?);
-    let (in_a_row, at_once) = (median(Way::InARow, false).await?, median(Way::AtOnce, false).await?);
+    let (hand, at_once) = (median(Way::ByHand, false).await?, median(Way::AtOnce, false).await?);
     Ok(vec![
-        Figure::new("10 publications in a row", "ms", in_a_row),
-        Figure::new("10 publications at once", "ms", at_once),
-        Figure::new("a set of 10 tables", "ms", median(Way::Set, false).await?).goal(in_a_row),
+        Figure::new("10 publications at once", "ms", at_once).against(hand),
+        Figure::new("a set of 10 tables", "ms", median(Way::Set, false).await?).against(hand).goal_times(1.0),
         Figure::new("mixed generations: 10 at once", "ms", mixed_singles),
         Figure::new("mixed generations: a set of 10", "ms", mixed_set),
     ])
@@ -66,9 +62,9 @@ async fn publish(env: &Environment, way: Way, tables: &[Publication]) -> Result<
             let name = format!("set-{}", tables[0].name);
             bed::succeed(env, Kind::Set, &name, manifests::set(&name, tables)).await?;
         }
-        Way::InARow => {
+        Way::ByHand => {
             for table in tables {
-                bed::publish(env, table).await?;
+                by_hand(env, &table.target, &table.candidate).await?;
             }
         }
         Way::AtOnce => drop(try_join_all(tables.iter().map(|table| bed::publish(env, table))).await?),

@@ -300,7 +300,7 @@ impl<'a> Run<'a> {
     async fn estimate(&mut self, import: &mut Import<'_>) -> Result<(), Stop> {
         screen::beside(self.progress, self.destination, import.shorten_the_pause()).await?;
         self.report.warnings.extend(import.whole_partitions());
-        self.report.estimated_pause_seconds = Some(import.estimate());
+        self.report.estimated_pause_seconds = Some(import.estimate().await?);
         Ok(())
     }
 

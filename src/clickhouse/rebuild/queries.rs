@@ -113,6 +113,12 @@ impl Queries for Query<'_> {
     }
 
     async fn finds(self, sought: Sought) -> Answer<bool> {
+        if let Sought::Scan { scan, ends, keys, .. } = &sought
+            && let Some(query) = keys::equal_hashes(self.method, scan, ends, keys)
+            && self.rows::<u64>(query, &[]).await?.is_empty()
+        {
+            return Ok(false);
+        }
         let query = questions::finds(self.method, &sought);
         let rows: Vec<u64> = match sought {
             Sought::Trial(_) | Sought::Call(_) => self.run(query, &pinned::DETERMINISTIC).await?,

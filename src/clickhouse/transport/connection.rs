@@ -141,7 +141,7 @@ impl Connection {
         }
     }
 
-    /// Lets reads use the connections of earlier reads, and the requests of other passes (B-12). Not for a probe, which must
+    /// Lets reads use the connections of earlier reads, and the requests of other passes (B-13). Not for a probe, which must
     /// notice an endpoint that reaches a different server on each connection (B-2).
     pub(crate) fn for_a_pass(mut self) -> Self {
         self.transport.reuse_connections();

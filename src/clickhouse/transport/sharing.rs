@@ -1,4 +1,4 @@
-//! Lets the passes of this process share their reads (B-12).
+//! Lets the passes of this process share their reads (B-13).
 //!
 //! For each login, server and kind of read, one request is in flight, and those who ask meanwhile share the next one. Nobody joins
 //! a request that has been sent, so each caller gets an answer that it could have got alone. Nothing is cached.

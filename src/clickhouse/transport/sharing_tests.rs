@@ -70,7 +70,7 @@ async fn begin(mut future: impl Future + Unpin) {
     }
 }
 
-// proves: B-12
+// proves: B-13
 #[tokio::test]
 async fn while_one_read_is_held_31_callers_share_the_next_request() {
     let server = Server::new();
@@ -84,7 +84,7 @@ async fn while_one_read_is_held_31_callers_share_the_next_request() {
     assert_eq!(server.requests(), [vec![0], (1..32).collect()]);
 }
 
-// proves: B-12
+// proves: B-13
 #[tokio::test]
 async fn nobody_joins_a_request_that_was_sent_even_with_the_same_keys() {
     let server = Server::new();
@@ -96,7 +96,7 @@ async fn nobody_joins_a_request_that_was_sent_even_with_the_same_keys() {
     assert_eq!(server.requests(), [[0], [0]]);
 }
 
-// proves: B-12
+// proves: B-13
 #[tokio::test]
 async fn one_callers_error_is_not_the_others() {
     let server = Server::new();
@@ -125,7 +125,7 @@ async fn those_in_the_request_of_a_dropped_caller_read_alone() {
     assert_eq!(server.requests(), [vec![0, 1], vec![1]]);
 }
 
-// proves: B-12
+// proves: B-13
 #[tokio::test]
 async fn another_login_another_kind_and_a_probe_share_nothing() {
     let (server, own) = (Server::new(), connect(spec("publisher")));
@@ -137,7 +137,7 @@ async fn another_login_another_kind_and_a_probe_share_nothing() {
     assert_eq!(BTreeSet::from_iter(server.requests()), (1..=5).map(|key| vec![key]).collect());
 }
 
-// proves: B-2, B-12
+// proves: B-2, B-13
 #[tokio::test]
 async fn each_caller_checks_which_server_has_answered() {
     let known_servers = [("replica:8123".to_owned(), server(2))].into();

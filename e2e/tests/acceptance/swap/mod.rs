@@ -3,6 +3,7 @@
 mod answers;
 pub mod basics;
 mod budgets;
+mod crowd;
 mod drift;
 mod faults;
 mod late;
@@ -19,6 +20,7 @@ pub const AREA: &[&[Case]] = &[
     answers::CASES,
     basics::CASES,
     budgets::CASES,
+    crowd::CASES,
     drift::CASES,
     faults::CASES,
     late::CASES,

@@ -85,9 +85,14 @@ pub(super) fn of_columns<'a>(columns: impl IntoIterator<Item = &'a Column>) -> S
 
 /// Hashes these elements of a key and these columns into 128 bits, which do not collide among billions of rows.
 pub(super) fn wide_hash(method: &Method, key: &[String], columns: &[Column]) -> String {
+    format!("sipHash128({})", row_values(method, key, columns))
+}
+
+/// The arguments with which a function hashes these elements of a key and these columns.
+pub(super) fn row_values(method: &Method, key: &[String], columns: &[Column]) -> String {
     let values =
         columns.iter().map(|it| format!(", {}", argument(&identifier(&it.name), &it.data_type, false)));
-    format!("sipHash128({}{})", key_values(method, key), String::from_iter(values))
+    key_values(method, key) + &String::from_iter(values)
 }
 
 /// The arguments with which a function hashes these elements of a key.

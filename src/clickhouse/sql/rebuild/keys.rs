@@ -3,9 +3,9 @@
 use super::blocks::{
     FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, end_of_partition, partitions, place, within,
 };
-use super::hashes::{compared_hash, new_hash, of_columns, old_hash, wide_hash};
+use super::hashes::{compared_hash, new_hash, of_columns, old_hash, row_values, wide_hash};
 use super::pieces::{FOUND, list, lists};
-use super::ranges::Rows;
+use super::ranges::{Rows, in_range};
 use super::shards::{and_real_shard, arrives_last, belongs_to, everywhere};
 use super::source::{rows_of, unscanned_rows};
 use crate::clickhouse::sql::{Sql, table};
@@ -15,14 +15,61 @@ use publication_protocol::rebuild::chunks::unit::Unit;
 use publication_protocol::rebuild::comparison::division::Keys;
 use publication_protocol::rebuild::comparison::identity::{Scan, Value};
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::method::input::Input;
 use publication_protocol::rebuild::table::narrow_sum::NarrowSum;
+use publication_protocol::sql::table::column::Column;
 
 pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &ByShard, keys: &Keys) -> String {
     let (faults, settings) = faults(method, scan, ranges, ends, keys, &copied_rows(method, ranges));
     format!("SELECT {FOUND} FROM {faults} LIMIT 1{settings}")
 }
 
-/// The same scan over all rows. It gives each key with the shards, or the values, that disagree (Y-14).
+/// Looks for a hash of 64 bits that a copy has in common with an earlier one of its shard. That costs a fraction of the scan for shared
+/// rows. Equal rows have equal hashes, so only a hit needs that scan. Other scans have no such query.
+pub(in crate::clickhouse) fn equal_hashes(
+    method: &Method,
+    scan: &Scan,
+    ends: &ByShard,
+    keys: &Keys,
+) -> Option<Sql> {
+    let (Scan::Shared { key, columns, .. }, Input::Copies(copies)) = (scan, &method.input) else {
+        return None;
+    };
+    let hash = narrow_hash(method, key, columns);
+    let rows =
+        Rows { method, keys, crosses_shards: true, undeleted: "", new_rows: String::new() }.below(ends);
+    let (share, shards) = (in_share(keys, &hash)?, copies.shards());
+    // How many earlier copies each one has in its shard.
+    let ranks = Vec::from_iter(
+        (0..shards.len()).map(|at| shards[..at].iter().filter(|shard| **shard == shards[at]).count()),
+    );
+    let hashes = |test: String| {
+        format!("SELECT {hash} AS __our_hash FROM {rows} AND {share} AND {ranks:?}[_shard_num] {test}")
+    };
+    // No condition moves below a LIMIT, so the set stays on the server that runs the query.
+    let each = (1..=*ranks.iter().max().filter(|rank| **rank > 0)?).map(|rank| {
+        let (own, earlier) = (hashes(format!("= {rank}")), hashes(format!("< {rank}")));
+        format!("(SELECT {FOUND} FROM ({own} LIMIT {}) WHERE __our_hash IN ({earlier}) LIMIT 1)", i64::MAX)
+    });
+    Some(Sql(Vec::from_iter(each).join(" UNION ALL ")))
+}
+
+fn narrow_hash(method: &Method, key: &[String], columns: &[Column]) -> String {
+    format!("cityHash64({})", row_values(method, key, columns))
+}
+
+/// Selects the rows of a share by this hash. [`equal_hashes`] and the scan that confirms its hit must select the same ones.
+fn in_share(keys: &Keys, hash: &str) -> Option<String> {
+    match keys {
+        Keys::Share { shares: 1, .. } => Some(in_range(keys.range())),
+        Keys::Share { share, shares, .. } => {
+            Some(format!("{} AND {hash} % {shares} = {share}", in_range(keys.range())))
+        }
+        Keys::OfNewRows | Keys::OfManyNewRows => None,
+    }
+}
+
+/// A [`scan`] over all rows. It gives each key with the shards, or the values, that disagree (Y-14).
 pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<String> {
     method.pools_rows().then(|| {
         let (faults, settings) = faults(method, scan, &Ranges::new(), &ByShard::new(), &Keys::all(), "1");
@@ -97,7 +144,8 @@ pub(super) fn faults(
                  GROUP BY __our_row HAVING min(__our_by) != max(__our_by)",
                 and_real_shard(method),
                 rows.below(ends),
-                rows.has_key(&row, &row),
+                in_share(keys, &narrow_hash(method, key, columns))
+                    .unwrap_or_else(|| rows.has_key(&row, &row)),
             )
         }
         Scan::Hidden { tombstone } => format!("{} AND {tombstone} != 0", rows.new_rows),
