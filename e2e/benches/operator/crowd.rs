@@ -16,7 +16,7 @@ const AT_ONCE: usize = 8;
 const ENDS_WITHIN: Duration = Duration::from_secs(600);
 
 pub async fn measure() -> Result<Vec<Figure>> {
-    let env = bed::start_dropping("crowd", 2, false).await?;
+    let mut env = bed::start_dropping("crowd", 2, false).await?;
     bed::as_after_init(&env).await?;
     let count = bed::chosen("BENCH_TABLES", bed::sized(200, 5))?;
     let targets = Vec::from_iter((0..count).map(|number| format!("t{number:03}")));

@@ -46,19 +46,19 @@ pub trait EngineName: AsRef<str> {
     }
 
     fn is_materialized_view(&self) -> bool {
-        self.as_ref() == "MaterializedView"
+        self.class() == EngineClass::MaterializedView
     }
 
     fn is_distributed(&self) -> bool {
-        self.as_ref() == "Distributed"
+        self.class() == EngineClass::Distributed
     }
 
     fn is_buffer(&self) -> bool {
-        self.as_ref() == "Buffer"
+        self.class() == EngineClass::Buffer
     }
 
     fn is_dictionary(&self) -> bool {
-        self.as_ref() == "Dictionary"
+        self.class() == EngineClass::Dictionary
     }
 }
 

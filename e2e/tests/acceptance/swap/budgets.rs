@@ -18,12 +18,13 @@ pub const CASES: &[Case] = &[
     case("budget_of_a_small_rebuild", 2, |s| Box::pin(within(s, SMALL_REBUILD, small_rebuild))),
 ];
 
-/// The look into the old table takes 6 queries and 28 clauses: each replica's running inserts twice, and its last writes (G-7).
-const ALONE: Cost = Cost { queries: 56, clauses: 200, calls: 1_000 };
-/// The same, and the upkeep reads the size of each table that is kept by default.
-const IN_A_CROWD: Cost = Cost { queries: 30, clauses: 80, calls: 500 };
+/// The look into the old table takes 8 queries: each replica's running inserts twice, its tables and their last writes (G-7).
+/// A server that has run for less than a minute also flushes and reads its query log.
+const ALONE: Cost = Cost { queries: 59, clauses: 205, calls: 1_650 };
+/// The writes and their read-backs, the statements, the counts, the EXISTS and that query log are not shared (B-13).
+const IN_A_CROWD: Cost = Cost { queries: 40, clauses: 100, calls: 800 };
 /// Each preflight of its publication also looks for detached parts, and each survey reads the servers' table settings.
-const SMALL_REBUILD: Cost = Cost { queries: 260, clauses: 900, calls: 9_000 };
+const SMALL_REBUILD: Cost = Cost { queries: 240, clauses: 850, calls: 5_700 };
 
 const CROWD: usize = 40;
 const ROWS: u64 = 1_000;

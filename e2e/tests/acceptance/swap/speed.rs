@@ -24,10 +24,11 @@ pub const CASES: &[Case] = &[
 ];
 
 /// A server's work is in its SELECT clauses, however they are spread over queries. `budgets.rs` counts them with the usual source.
-/// One of these is the preflight's look for detached parts.
-const CLAUSES_MAX: usize = 67;
+/// Each request of several reads has one that only names the server.
+const CLAUSES_MAX: usize = 73;
 const KEEPER_REQUESTS_MAX: u64 = 4_000;
-const ROUND_TRIPS_MAX: usize = 34;
+/// Two of them read the query log of a server that has run for less than a minute (G-7).
+const ROUND_TRIPS_MAX: usize = 37;
 /// A busy machine answers a statement late, and once a minute each server walks its whole queue to delete old entries. Neither
 /// is a cost of the publication, so another one is measured.
 const ATTEMPTS: usize = 3;
