@@ -20,7 +20,7 @@ const REST: Duration = Duration::from_secs(2);
 /// What follows the last copy takes about this many seconds for one table.
 const PUBLISHING_SECONDS: f64 = 1.0;
 /// Each table then costs the new servers about as much as so many reads of its definition.
-const READS_PER_TABLE: f64 = 6.0;
+const READS_PER_TABLE: f64 = 10.0;
 /// So many of those reads are timed together, which also shows how many the servers can do at once.
 const TIMED_READS: usize = 16;
 
