@@ -81,7 +81,7 @@ pub(super) async fn carry(
         }
         Fault::Around(hook) => {
             let statement = Statement::read(request.uri(), request.body());
-            let answer = hook.around(statement, forward(upstream, request, &entry)).await;
+            let answer = hook.around(statement, forward(upstream, awaited(request)?, &entry)).await;
             // A server breaks off an answer that it has begun to stream, if the statement then fails.
             rule.reach();
             Ok(answered(&entry, answer?))
@@ -141,6 +141,14 @@ async fn forward(upstream: SocketAddr, request: Request<Bytes>, entry: &Entry) -
             Err(e)
         }
     }
+}
+
+/// Makes the server answer an ON CLUSTER statement only when the hosts have run it, so that a hook's second step comes after that.
+fn awaited(mut request: Request<Bytes>) -> Result<Request<Bytes>> {
+    let url =
+        request.uri().to_string().replace("distributed_ddl_task_timeout=0", "distributed_ddl_task_timeout=5");
+    *request.uri_mut() = url.parse().context("URL")?;
+    Ok(request)
 }
 
 fn without_settings(mut request: Request<Bytes>) -> Result<Request<Bytes>> {

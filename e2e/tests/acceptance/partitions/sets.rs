@@ -54,7 +54,7 @@ pub async fn written_before_a_revert(s: &mut Stage) -> Result<()> {
         "SELECT name FROM system.tables WHERE database = '{db}' AND startsWith(name, 'orders__retired_')";
     let twin = s.on_first(twins).await?;
     says(&said, &twin)?;
-    let pruned = prune(s, &["--target", TARGET, "--older-than", "0", "--yes"], 0).await?;
+    let pruned = prune(s, &["--older-than", "0", "--yes"], 0).await?;
     expect_states(&pruned, &[(SOURCE, "Dropped")])?;
     expect_rows(s, TARGET, BEFORE).await?;
     expect_rows(s, &twin, "1:later=1 1:new=2 2:new=2").await?;
