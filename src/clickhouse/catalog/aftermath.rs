@@ -208,9 +208,7 @@ async fn policies(
 pub(super) async fn retained_sizes(connection: &Connection, database: &str, target: &str) -> RetainedSizes {
     let reads = &sql::retained_sizes(database, target);
     let (tables, failures) = connection.at_each(|endpoint| sizes_at(connection, endpoint, reads)).await;
-    let mut sizes = RetainedSizes::default();
-    (sizes.tables, sizes.failures) = (tables.concat(), failures);
-    sizes
+    RetainedSizes { tables: tables.concat(), failures }
 }
 
 async fn sizes_at(
@@ -227,13 +225,12 @@ async fn sizes_at(
         let mut values = limits.iter().filter(|(name, _)| name == setting);
         values.find_map(|(_, value)| value.parse::<u64>().ok()).unwrap_or_default()
     };
-    let sized = |(table, whole, largest): (String, u64, u64)| {
-        let mut size = RetainedSize::default();
-        size.unaudited = unaudited.iter().any(|(name,)| *name == table);
-        (size.endpoint, size.table) = (endpoint.label().to_owned(), table);
-        size.whole = (whole, limit("max_table_size_to_drop"));
-        size.partition = (largest, limit("max_partition_size_to_drop"));
-        size
+    let sized = |(table, whole, largest): (String, u64, u64)| RetainedSize {
+        endpoint: endpoint.label().to_owned(),
+        unaudited: unaudited.iter().any(|(name,)| *name == table),
+        table,
+        whole: (whole, limit("max_table_size_to_drop")),
+        partition: (largest, limit("max_partition_size_to_drop")),
     };
     Ok(tables.into_iter().map(sized).collect())
 }

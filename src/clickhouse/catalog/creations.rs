@@ -7,7 +7,6 @@ use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::admission::age::{Creation, Creations};
 use publication_protocol::admission::writes::{LastWrite, MutationEnd, Numbering};
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::types::identity::RETIRED_INFIX;
 use serde::Deserialize;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -197,8 +196,9 @@ pub(super) fn of_all(replicas: Vec<Creations>, failures: Vec<(String, ReadFailur
 pub(super) struct Tables<'a> {
     database: &'a str,
     names: &'a [&'a str],
-    /// The tables whose names begin with the target's.
-    family: Vec<Defined>,
+    defined: Vec<Defined>,
+    /// They are named like candidates of the same target, and may include the candidate itself.
+    siblings: Vec<Defined>,
     replicas: Vec<ReplicaRow>,
 }
 
@@ -210,7 +210,7 @@ impl<'a> Tables<'a> {
         names: &'a [&'a str],
     ) -> Result<Self, ReadFailure> {
         let mut stack = Stack::read(connection, endpoint, &sql::of_tables(database, names)).await?;
-        Ok(Self { database, names, family: stack.rows()?, replicas: stack.rows()? })
+        Ok(Self { database, names, defined: stack.rows()?, siblings: stack.rows()?, replicas: stack.rows()? })
     }
 
     /// Reads the rest. Also gives the time at which that request was sent.
@@ -232,20 +232,8 @@ impl<'a> Tables<'a> {
     }
 }
 
-/// The UUIDs of the newest tables that are named like candidates of the target.
-fn siblings(target: &str, mut others: Vec<Defined>) -> impl Iterator<Item = String> {
-    let is_sibling = |rest: &str| rest.starts_with("__") && !rest.starts_with(RETIRED_INFIX);
-    others.retain(|table| table.name.strip_prefix(target).is_some_and(is_sibling));
-    others.sort_by_key(|table| Reverse(table.seconds));
-    others.into_iter().take(SIBLINGS_MAX).map(|table| table.uuid)
-}
-
-fn of_replica(
-    Tables { names, family, replicas, .. }: Tables<'_>,
-    mut stack: Stack,
-) -> Result<Creations, ReadFailure> {
-    let (tables, others): (Vec<_>, Vec<_>) =
-        family.into_iter().partition(|table| names.contains(&table.name.as_str()));
+fn of_replica(tables: Tables<'_>, mut stack: Stack) -> Result<Creations, ReadFailure> {
+    let Tables { names, defined, mut siblings, replicas, .. } = tables;
     let mut partitions: Vec<Partition> = stack.rows()?;
     let mutations: Vec<Mutation> = stack.rows()?;
     for mutation in &mutations {
@@ -262,9 +250,11 @@ fn of_replica(
     let own_entries =
         nodes.iter().flat_map(|node| replicas.iter().filter_map(|it| node.keeper_ahead.get(&it.name)));
     let keeper_ahead = own_entries.max().copied();
-    let mut found =
-        Creations { siblings: siblings(sql::target_of(names), others).collect(), ..Creations::default() };
-    for Defined { name, uuid, seconds: defined_seconds, server_started } in tables {
+    siblings.retain(|table| !names.contains(&table.name.as_str()));
+    siblings.sort_by_key(|table| Reverse(table.seconds));
+    let siblings = siblings.into_iter().take(SIBLINGS_MAX).map(|table| table.uuid).collect();
+    let mut found = Creations { siblings, ..Creations::default() };
+    for Defined { name, uuid, seconds: defined_seconds, server_started } in defined {
         let replica = replicas.iter().find(|it| it.table == name);
         let table = Table {
             group: replica.map_or_else(|| format!("{}{uuid}", stack.server), |it| it.path.clone()),

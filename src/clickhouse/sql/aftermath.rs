@@ -50,10 +50,10 @@ pub(in crate::clickhouse) fn retained_sizes(database: &str, target: &str) -> [In
     let (database, family) = (literal(database), [format!("{target}__")]);
     let sizes = format!(
         "SELECT table, sum(size), max(size) FROM (SELECT table, sum(bytes_on_disk) AS size FROM system.parts \
-         WHERE database = {database} AND multiSearchAny(table, [{NAMES}]) AND active GROUP BY table, partition_id) GROUP BY table"
+         WHERE database = {database} AND multiSearchAny(table, [{NAMES}]) AND isValidUTF8(table) AND active GROUP BY table, partition_id) GROUP BY table"
     );
     let unaudited = format!(
-        "SELECT name FROM system.tables WHERE database = {database} AND multiSearchAny(name, [{NAMES}]) \
+        "SELECT name FROM system.tables WHERE database = {database} AND multiSearchAny(name, [{NAMES}]) AND isValidUTF8(name) \
          AND multiSearchAny(engine_full, [{}])",
         Mark::OF_AN_UNAUDITED_TABLE.map(|mark| literal(&mark.text())).join(", "),
     );

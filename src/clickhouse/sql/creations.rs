@@ -7,31 +7,22 @@ use publication_protocol::types::identity::RETIRED_INFIX;
 const BLOCK: &str = "greatest(max_block_number, toInt64(data_version))";
 const MODIFIED: &str = "toInt64(modification_time)";
 
-/// Takes some of a target, its candidate and its retired tables.
-pub(in crate::clickhouse) fn target_of<'a>(tables: &[&'a str]) -> &'a str {
+/// The tables, the siblings of their target, and their Keeper paths. The first read shares its branch with [`super::tables`].
+pub(in crate::clickhouse) fn of_tables(database: &str, tables: &[&str]) -> [Inner; 3] {
+    const DEFINED: &str = "name, uuid, toInt64(metadata_modification_time), toInt64(now() - uptime())";
     let targets =
         tables.iter().map(|name| name.split_once(RETIRED_INFIX).map_or(*name, |(target, _)| target));
-    targets.filter(|name| !name.is_empty()).min_by_key(|name| name.len()).unwrap_or_default()
-}
-
-/// The tables whose names begin with one of these or with that of their target, and the Keeper paths of these.
-pub(in crate::clickhouse) fn of_tables(database: &str, tables: &[&str]) -> [Inner; 2] {
-    let prefixes = Vec::from_iter(
-        tables
-            .iter()
-            .copied()
-            .filter(|name| !name.starts_with(target_of(tables)) && !name.is_empty())
-            .chain([target_of(tables)]),
-    );
-    let family = format!(
-        "SELECT name, uuid, toInt64(metadata_modification_time), toInt64(now() - uptime()) \
-         FROM system.tables WHERE database = {} AND multiSearchAny(name, [{NAMES}])",
+    let target = targets.filter(|name| !name.is_empty()).min_by_key(|name| name.len()).unwrap_or_default();
+    let siblings = format!(
+        "SELECT {DEFINED} FROM system.tables WHERE database = {} AND multiSearchAny(name, [{NAMES}]) AND isValidUTF8(name)",
         literal(database)
     );
-    let replicas = super::replication(database, tables);
+    let is_sibling = "startsWith(name, wanted) AND NOT startsWith(name, wanted || 'retired_')";
     [
-        Inner::new(family).about_each("startsWith(name, wanted)", &prefixes),
-        replicas.with_columns("table, zookeeper_path, zookeeper_name, replica_name, replica_path"),
+        super::tables(database, tables).with_columns(DEFINED),
+        Inner::new(siblings).about_each(is_sibling, &[format!("{target}__")]),
+        super::replication(database, tables)
+            .with_columns("table, zookeeper_path, zookeeper_name, replica_name, replica_path"),
     ]
 }
 

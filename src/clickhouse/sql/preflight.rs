@@ -148,8 +148,10 @@ pub(crate) fn system_column_type(table: &str, column: &str) -> Inner {
 /// The user's own grants and its roles', and everybody's revokes and grants on columns in this database. It works whether or not the
 /// server has the column `is_wildcard`.
 pub(in crate::clickhouse) fn grants_in(database: &str) -> Inner {
-    let others =
-        format!(" OR (database = {} AND (column IS NOT NULL OR is_partial_revoke))", literal(database));
+    let others = format!(
+        " OR (database = {} AND isValidUTF8(table) AND (column IS NOT NULL OR is_partial_revoke))",
+        literal(database)
+    );
     grants_where("greatest(0, 0, COLUMNS('^is_wildcard$'))", &others)
 }
 

@@ -107,7 +107,7 @@ impl<K: Ord + Clone, T> Lane<K, T> {
         let callers = self.take_with(&keys);
         if !callers.is_empty() {
             let all_keys = callers.iter().flat_map(|caller| caller.keys.iter().cloned()).collect();
-            hand_out(ask(all_keys).await, callers);
+            hand_out(&ask(all_keys).await, callers);
         }
         drop(turn);
         answered.await.ok()
@@ -122,7 +122,7 @@ impl<K: Ord + Clone, T> Lane<K, T> {
     }
 }
 
-fn hand_out<K, T>(result: Result<Answer<T>, ReadFailure>, callers: Vec<Caller<K, T>>) {
+fn hand_out<K, T>(result: &Result<Answer<T>, ReadFailure>, callers: Vec<Caller<K, T>>) {
     if result.is_err() && callers.len() > 1 {
         return;
     }

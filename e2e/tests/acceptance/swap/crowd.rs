@@ -63,6 +63,9 @@ async fn with_faults(s: &mut Stage) -> Result<()> {
     )
     .await?;
 
+    let not_text = r"CREATE TABLE {db}.`orders1__\xff` ENGINE = MergeTree ORDER BY id AS SELECT 1 AS id";
+    s.on_first(not_text).await?;
+
     let endless = "SELECT 1 FROM numbers(1e9) WHERE sleepEachRow(0.2) SETTINGS max_block_size = 1";
     let objects =
         Vec::from_iter((0..CROWD).map(|number| match publication(s, number, "pub_1", 100 + number) {
