@@ -244,6 +244,18 @@ impl Attributed for LookRow {
     }
 }
 
+/// [`super::sql::stacked`]
+#[derive(Row, Deserialize)]
+pub(super) struct StackedRow {
+    pub of_read: u8,
+    pub about: String,
+    pub as_json: String,
+}
+
+impl Read for StackedRow {
+    const OF: &'static str = "the system tables";
+}
+
 /// [`super::sql::exists`]
 #[derive(Debug, Clone, PartialEq, Eq, Row, Deserialize)]
 pub(crate) struct ExistsRow {

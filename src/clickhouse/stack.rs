@@ -5,10 +5,10 @@
 //! that begin at the same moment, as under `join`, need no order either, and share their request. So do other passes that
 //! want the same branches for other names.
 
-use super::rows::Read;
+use super::rows::StackedRow;
 use super::sql::{self, Inner, Sql};
 use super::transport::Endpoint;
-use super::transport::batch::{Batches, Waiting};
+use super::transport::batch::{Answer, Share, Waiting};
 use super::transport::connection::Connection;
 use super::transport::sharing::SharedReads;
 use futures::FutureExt;
@@ -24,21 +24,6 @@ use std::time::Instant;
 
 /// A key is the position of a read and one of its names.
 static SHARED: SharedReads<(usize, String), Answer> = SharedReads::new();
-
-/// The reads that the futures of one pass begin together.
-pub(super) type StackBatches = Batches<Result<Stack, ReadFailure>>;
-
-/// [`sql::stacked`]
-#[derive(clickhouse::Row, serde::Deserialize)]
-struct StackedRow {
-    of_read: u8,
-    about: String,
-    as_json: String,
-}
-
-impl Read for StackedRow {
-    const OF: &'static str = "the system tables";
-}
 
 /// Parses the rows of one read as they arrive, because their text from all servers at once would take too much memory.
 pub(super) trait LargeRead: Default {
@@ -73,13 +58,6 @@ impl<L: LargeRead> Extend<StackedRow> for Arrived<L> {
     }
 }
 
-/// What one server has answered to one request.
-struct Answer {
-    version: String,
-    sent: Instant,
-    rows: Vec<StackedRow>,
-}
-
 /// What one server answered to each read.
 pub(super) struct Stack {
     pub(super) server: ServerUuid,
@@ -100,7 +78,7 @@ impl Stack {
         let (batch, answer) = connection.batches.join(endpoint.label(), reads).await;
         send_together(connection, endpoint, batch).await;
         match answer.await {
-            Ok(answer) => answer,
+            Ok(share) => Ok(Self::of(share?, reads)),
             Err(_) => Ok(Self::read_with::<()>(connection, endpoint, reads).await?.0),
         }
     }
@@ -112,16 +90,13 @@ impl Stack {
         reads: &[Inner],
     ) -> Result<(Self, L), ReadFailure> {
         let (server, answer, large) = request(connection, endpoint, reads).await?;
-        Ok((Self::of(&server, &Arc::new(answer), reads.iter().enumerate()), large))
+        let share = Share { server, answer: Arc::new(answer), positions: (0..reads.len()).collect() };
+        Ok((Self::of(share, reads), large))
     }
 
-    fn of<'a>(
-        server: &ServerUuid,
-        answer: &Arc<Answer>,
-        reads: impl Iterator<Item = (usize, &'a Inner)>,
-    ) -> Self {
-        let reads = reads.map(|(at, read)| (read.clone(), Arc::clone(answer), at)).collect();
-        Self { server: server.clone(), version: answer.version.clone(), sent: answer.sent, reads }
+    fn of(Share { server, answer, positions }: Share, reads: &[Inner]) -> Self {
+        let reads = reads.iter().zip(positions).map(|(read, at)| (read.clone(), Arc::clone(&answer), at));
+        Self { server, version: answer.version.clone(), sent: answer.sent, reads: reads.collect() }
     }
 
     /// The reads of both, this one's first.
@@ -160,11 +135,7 @@ async fn request<L: LargeRead>(
 
 /// Sends the reads of several callers in one request, with one branch for each kind. If the server refuses it, the callers get no
 /// answer, so that each then learns whether its own reads were the cause.
-async fn send_together(
-    connection: &Connection,
-    endpoint: &Endpoint,
-    batch: Vec<Waiting<Result<Stack, ReadFailure>>>,
-) {
+async fn send_together(connection: &Connection, endpoint: &Endpoint, batch: Vec<Waiting>) {
     let all = || batch.iter().flat_map(|caller| caller.reads.iter());
     let mut kinds = Vec::from_iter(all().cloned());
     kinds.sort_by(|one, other| one.kind().cmp(&other.kind()));
@@ -188,10 +159,11 @@ async fn send_together(
         return;
     }
     for Waiting { reads, answer, .. } in batch {
-        let own = found
-            .as_ref()
-            .map_err(|failure| *failure)
-            .map(|(server, found)| Stack::of(server, found, reads.iter().map(|read| (position(read), read))));
+        let own = found.clone().map(|(server, answer)| Share {
+            server,
+            answer,
+            positions: reads.iter().map(position).collect(),
+        });
         // The caller may have been dropped meanwhile.
         let _ = answer.send(own);
     }

@@ -1,11 +1,11 @@
 //! One pass's connection to a cluster: endpoints, credentials, TLS, deadlines, and which server each endpoint reached.
 
+use super::batch::Batches;
 use super::tls::{TlsError, TlsMaterial, client_config};
 use super::wire::Gate;
 use super::{Endpoint, Headers, OneShot, Timeouts, Transport};
 use crate::clickhouse::rows::{Attributed, Read};
 use crate::clickhouse::sql::Sql;
-use crate::clickhouse::stack::StackBatches;
 use crate::clickhouse::{rows, sql};
 use base64::Engine as _;
 use clickhouse::{RowOwned, RowRead};
@@ -76,7 +76,7 @@ pub struct Connection {
     /// A digest of all that decides how a read is sent, and as whom.
     login: Digest,
     shares_reads: bool,
-    pub(in crate::clickhouse) batches: StackBatches,
+    pub(in crate::clickhouse) batches: Batches,
 }
 
 impl fmt::Debug for Connection {
@@ -125,7 +125,7 @@ impl Connection {
             internal_replication_off: false,
             login,
             shares_reads: false,
-            batches: StackBatches::new(),
+            batches: Batches::default(),
         })
     }
 
