@@ -181,8 +181,8 @@ impl Leftover {
         {
             return Err(kept("the target's Keeper record has this table"));
         }
-        if (record.all_names().contains(name) && !is_left)
-            || record.fences().iter().any(|fence| fence.name == *name)
+        let is_fenced = record.fences().iter().any(|fence| fence.name == *name);
+        if ((record.all_names().contains(name) || is_fenced) && !is_left)
             || history.iter().any(|recent| recent.candidate == *name && !is_over(recent))
         {
             return Err(kept("the target's Keeper record names it"));

@@ -9,7 +9,6 @@ use publication_e2e::Result;
 use publication_e2e::cluster::{COLUMNS, Lane};
 use publication_e2e::kafka::Kafka;
 use publication_e2e::manifests::Publication;
-use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Installed, StatementKind};
 use publication_e2e::writers::{EVENTS, Writer, Writers};
 use serde_json::{Value, json};
@@ -103,8 +102,6 @@ pub async fn own_settings(s: &mut Stage) -> Result<()> {
 
 // proves: T-6, R-8
 pub async fn escaping_query(s: &mut Stage) -> Result<()> {
-    // The candidate's name is fenced for a time that follows from this.
-    s.statement_timeout(1).await?;
     grant(s).await?;
     build(s, "orders", &[1]).await?;
     let publication = candidate(s, "part_1", 2).await?;
@@ -118,11 +115,7 @@ pub async fn escaping_query(s: &mut Stage) -> Result<()> {
     has_ids(s, "orders", "1 7").await?;
     s.everywhere_gives(ENGINES, "SETTINGS index_granularity = 8192").await?;
 
-    eventually(2 * SOON, "the candidate is pruned", || async {
-        expect_states(&prune(s, &["--older-than", "0", "--yes"], 0).await?, &[("orders__part_1", "Dropped")])
-            .map(Seen::Done)
-    })
-    .await?;
+    expect_states(&prune(s, &["--older-than", "0", "--yes"], 0).await?, &[("orders__part_1", "Dropped")])?;
     s.everywhere_gives(
         "SELECT name FROM system.tables WHERE database = '{db}' AND name LIKE 'orders%'",
         "orders",
