@@ -1,14 +1,14 @@
 //! lists the records of a control table, and reads many published targets at once. These reads authorise nothing.
 
 use super::authority::raw;
-use super::rows::{RecordKeyRow, StoredRow, TargetReplicationRow, TargetRow};
+use super::rows::{CatalogRow, RecordKeyRow, ReplicationRow, StoredRow};
 use super::sql;
 use super::transport::Endpoint;
 use super::transport::ask::From;
 use super::transport::connection::Connection;
 use futures::future::try_join_all;
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::generation::{Replication, TableFact, TableRow, table_fact};
+use publication_protocol::observation::generation::{TableFact, table_fact};
 use publication_protocol::observation::unread::read_failure;
 use publication_protocol::record::{Record, StoredRecord};
 use publication_protocol::types::finding::Finding;
@@ -111,27 +111,13 @@ async fn targets_at(
     let from = From::Server(endpoint, &server);
     let mut tables = Tables::new();
     for targets in targets.chunks(TARGETS_PER_READ) {
-        let rows: Vec<TargetRow> = from.rows(connection, &sql::target_tables(targets)).await?;
-        let replicas: Vec<TargetReplicationRow> =
-            from.rows(connection, &sql::target_replication(targets)).await?;
-        let mut replicas: BTreeMap<_, _> = replicas.into_iter().map(replication).collect();
+        let rows: Vec<CatalogRow> = from.rows(connection, &sql::target_tables(targets)).await?;
+        let replicas: Vec<ReplicationRow> = from.rows(connection, &sql::target_replication(targets)).await?;
+        let replicas = BTreeMap::from_iter(replicas.iter().map(|row| ((&row.database, &row.table), row)));
         for row in rows {
-            let name = (row.database, row.name);
-            let table = TableRow {
-                uuid: row.uuid,
-                engine: row.engine,
-                engine_full: row.engine_full,
-                create_query: row.create_table_query,
-                keys: [row.sorting_key, row.primary_key, row.partition_key, row.sampling_key],
-                replication: replicas.remove(&name),
-            };
-            tables.insert(name, table_fact(&table));
+            let fact = table_fact(&row.with(replicas.get(&(&row.database, &row.name)).copied()));
+            tables.insert((row.database, row.name), fact);
         }
     }
     Ok((server, tables))
-}
-
-fn replication(row: TargetReplicationRow) -> ((String, String), Replication) {
-    let TargetReplicationRow { database, table, zookeeper_name, zookeeper_path, replica_name, .. } = row;
-    ((database, table), Replication { zookeeper_name, zookeeper_path, replica_name })
 }

@@ -1,6 +1,7 @@
 //! The rows of each read, decoded strictly: names and types must be those that the SQL promises.
 
 use clickhouse::Row;
+use publication_protocol::observation::generation::{Replication, TableRow};
 use serde::Deserialize;
 
 /// A row of one read.
@@ -89,6 +90,7 @@ rows! {
     pub DatabaseRow of "system.databases" { engine: String }
     /// [`super::sql::tables`]
     pub CatalogRow of "system.tables" {
+        database: String,
         name: String,
         uuid: String,
         engine: String,
@@ -102,7 +104,13 @@ rows! {
     /// [`super::sql::borne`]
     pub NameRow of "system.tables" { name: String }
     /// [`super::sql::replication`]
-    pub ReplicationRow of "system.replicas" { table: String, zookeeper_name: String, zookeeper_path: String, replica_name: String }
+    pub ReplicationRow of "system.replicas" {
+        database: String,
+        table: String,
+        zookeeper_name: String,
+        zookeeper_path: String,
+        replica_name: String,
+    }
     /// [`super::sql::health`]
     pub HealthRow of "system.replicas" {
         is_readonly: u8,
@@ -134,27 +142,6 @@ rows! {
     }
     /// `sql::record_keys`
     pub RecordKeyRow of "the control table" { target_key: String, version: i64, retains: u8, open: u8 }
-    /// `sql::target_tables`
-    pub TargetRow of "system.tables" {
-        database: String,
-        name: String,
-        uuid: String,
-        engine: String,
-        engine_full: String,
-        create_table_query: String,
-        sorting_key: String,
-        primary_key: String,
-        partition_key: String,
-        sampling_key: String,
-    }
-    /// `sql::target_replication`
-    pub TargetReplicationRow of "system.replicas" {
-        database: String,
-        table: String,
-        zookeeper_name: String,
-        zookeeper_path: String,
-        replica_name: String,
-    }
     /// [`super::sql::Scratch::row`]
     pub ScratchRow of "the scratch table" { found: u8, phase: String, version: i64 }
     /// [`super::sql::queue`]
@@ -171,8 +158,6 @@ rows! {
     }
     /// [`super::sql::server`]
     pub ServerRow of "hostName() and version()" { host_name: String, tcp_port: u16, version: String, uptime_s: u64 }
-    /// [`super::sql::control_tables`]
-    pub ControlTableRow of "system.tables" { database: String, create_table_query: String }
     /// [`super::sql::definitions`]
     pub DefinitionRow of "system.tables" { database: String, name: String, engine: String, create_table_query: String }
     /// [`super::sql::configured_dictionaries`]
@@ -210,6 +195,25 @@ rows! {
     pub LogEntryRow of "system.zookeeper" { name: String, token: String, query: String, age_s: u64, child_count: u64 }
     /// [`super::sql::settings`]
     pub SettingRow of "system.settings" { name: String, value: String }
+}
+
+impl CatalogRow {
+    /// This table, with its row of `system.replicas` if it is replicated.
+    pub(super) fn with(&self, replication: Option<&ReplicationRow>) -> TableRow {
+        let keys = [&self.sorting_key, &self.primary_key, &self.partition_key, &self.sampling_key];
+        TableRow {
+            uuid: self.uuid.clone(),
+            engine: self.engine.clone(),
+            engine_full: self.engine_full.clone(),
+            create_query: self.create_table_query.clone(),
+            keys: keys.map(Clone::clone),
+            replication: replication.map(|found| Replication {
+                zookeeper_name: found.zookeeper_name.clone(),
+                zookeeper_path: found.zookeeper_path.clone(),
+                replica_name: found.replica_name.clone(),
+            }),
+        }
+    }
 }
 
 type Part<T> = Vec<<T as Held>::Columns>;

@@ -20,7 +20,7 @@ impl Target {
         let sql = listed_tables(&self.cluster, Some(&self.database)).everywhere(&self.cluster);
         let all: Vec<Listed> = session.rows(sql.text(), &[("skip_unavailable_shards", "0")]).await?;
         let mut servers_with: BTreeMap<&str, usize> = BTreeMap::new();
-        for table in all.iter().filter(|it| it.database == self.database) {
+        for table in all.iter().map(|copy| &copy.table).filter(|table| table.database == self.database) {
             *servers_with.entry(&table.name).or_default() += 1;
         }
         if servers_with.is_empty() {

@@ -38,6 +38,7 @@ pub async fn play(stage: &mut Stage<'_>, name: &str, is_migrated: bool) -> Resul
         side.sync().await
     };
     stage.old.sql(0, &schema).await?;
+    super::readers::agree_with_the_server(&stage.old, &schema).await?;
     write(&stage.old, 1).await?;
     if is_migrated {
         stage.new.sql(0, &schema).await?;

@@ -10,6 +10,7 @@ mod bed;
 mod command;
 mod files;
 mod judge;
+mod readers;
 mod side;
 mod source;
 mod stage;

@@ -42,7 +42,8 @@ pub trait EngineName: AsRef<str> {
 
     /// Whether it is a view of any kind.
     fn is_view(&self) -> bool {
-        self.as_ref().ends_with("View")
+        use EngineClass::{LiveView, MaterializedView, View, WindowView};
+        matches!(self.class(), View | MaterializedView | LiveView | WindowView)
     }
 
     fn is_materialized_view(&self) -> bool {

@@ -1,7 +1,7 @@
 //! B-4, B-5, B-6: what the probe of a PublicationCluster looks at. Facts only; what they mean is decided elsewhere.
 
 use crate::clickhouse::rows::{
-    ClusterViewRow, ColumnTypeRow, ControlTableRow, DatabaseRow, ServerRow, SettingRow,
+    ClusterViewRow, ColumnTypeRow, DatabaseRow, DefinitionRow, ServerRow, SettingRow,
 };
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
@@ -67,7 +67,7 @@ async fn probe_one(connection: &Connection, endpoint: &Endpoint) -> Result<Serve
     let (view, databases, control_tables, settings, queue) = try_join!(
         from.rows::<ClusterViewRow>(connection, &view),
         from.rows::<DatabaseRow>(connection, &database),
-        from.rows::<ControlTableRow>(connection, &control_tables),
+        from.rows::<DefinitionRow>(connection, &control_tables),
         from.rows::<SettingRow>(connection, &settings),
         from.rows::<ColumnTypeRow>(connection, &queue),
     )?;

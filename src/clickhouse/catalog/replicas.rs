@@ -9,7 +9,7 @@ use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::observation::generation::{Replication, TableFact, TableRow, identify};
+use publication_protocol::observation::generation::{TableFact, identify};
 use publication_protocol::observation::inventory::ClusterRow;
 use publication_protocol::observation::replicas::{Health, ReplicaAnswer, ReplicasAsk};
 use publication_protocol::types::identity::ServerUuid;
@@ -55,7 +55,7 @@ pub(super) async fn look(
             let rows: Vec<(<ReplicationRow as Held>::Columns, <HealthRow as Held>::Columns)> =
                 stack.rows()?;
             let health =
-                rows.iter().filter(|((_, table, ..), _)| table == name).map(|row| row.1.clone()).collect();
+                rows.iter().filter(|((_, _, table, ..), _)| table == name).map(|row| row.1.clone()).collect();
             (rows.into_iter().map(|row| row.0).collect(), health)
         }
     };
@@ -101,7 +101,7 @@ fn answer(ask: &ReplicasAsk, look: LookRow, counts: &[CountRow]) -> Result<Repli
     let mutations: Vec<MutationRow> = own(&server, mutations)?;
     let fact = |name: &String| {
         tables.iter().find(|row| row.name == *name).map_or(TableFact::Absent, |row| {
-            identify(&table_row(row, replication.iter().find(|row| row.table == *name)))
+            identify(&row.with(replication.iter().find(|row| row.table == *name)))
         })
     };
     let tables: BTreeMap<_, _> = ask.names.iter().map(|name| (name.clone(), fact(name))).collect();
@@ -147,22 +147,6 @@ pub(in crate::clickhouse) fn cluster_row(row: &ClusterViewRow) -> ClusterRow {
         port: row.port,
         is_local: row.is_local != 0,
         internal_replication: Some(row.internal_replication != 0),
-    }
-}
-
-fn table_row(row: &CatalogRow, replication: Option<&ReplicationRow>) -> TableRow {
-    let keys = [&row.sorting_key, &row.primary_key, &row.partition_key, &row.sampling_key];
-    TableRow {
-        uuid: row.uuid.clone(),
-        engine: row.engine.clone(),
-        engine_full: row.engine_full.clone(),
-        create_query: row.create_table_query.clone(),
-        keys: keys.map(Clone::clone),
-        replication: replication.map(|found| Replication {
-            zookeeper_name: found.zookeeper_name.clone(),
-            zookeeper_path: found.zookeeper_path.clone(),
-            replica_name: found.replica_name.clone(),
-        }),
     }
 }
 

@@ -241,12 +241,14 @@ pub fn database_engine(database: &str) -> Inner {
 
 /// What the names are (A-4).
 pub fn tables(database: &str, names: &[&str]) -> Inner {
+    tables_where(&format!("database = {} AND name IN ({NAMES})", literal(database))).about("name", names)
+}
+
+fn tables_where(condition: &str) -> Inner {
     Inner::new(format!(
-        "SELECT {SERVER}, name, toString(uuid) AS uuid, engine, engine_full, create_table_query, sorting_key, \
-         primary_key, partition_key, sampling_key FROM system.tables WHERE database = {} AND name IN ({NAMES})",
-        literal(database)
+        "SELECT {SERVER}, database, name, toString(uuid) AS uuid, engine, engine_full, create_table_query, sorting_key, \
+         primary_key, partition_key, sampling_key FROM system.tables WHERE {condition}"
     ))
-    .about("name", names)
 }
 
 /// B-6: which of these names are borne, and which retired names of these targets.
@@ -266,12 +268,14 @@ pub fn borne(database: &str, names: &[&str], targets: &[&str]) -> Inner {
 
 /// Where the names replicate. Only columns that cost no Keeper request.
 pub fn replication(database: &str, names: &[&str]) -> Inner {
+    replication_where(&format!("database = {} AND table IN ({NAMES})", literal(database)))
+        .about("table", names)
+}
+
+fn replication_where(condition: &str) -> Inner {
     Inner::new(format!(
-        "SELECT {SERVER}, table, zookeeper_name, zookeeper_path, replica_name FROM system.replicas \
-         WHERE database = {} AND table IN ({NAMES})",
-        literal(database)
+        "SELECT {SERVER}, database, table, zookeeper_name, zookeeper_path, replica_name FROM system.replicas WHERE {condition}"
     ))
-    .about("table", names)
 }
 
 /// All that is read of a server's tables, as one row: for a read of every replica through one.
@@ -419,7 +423,7 @@ fn has_engine(classes: &[EngineClass]) -> String {
 /// B-5: every control table, over all databases.
 pub fn control_tables() -> Inner {
     Inner::new(format!(
-        "SELECT {SERVER}, database, create_table_query FROM system.tables \
+        "SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables \
          WHERE {OWN_DATABASES} AND engine = 'KeeperMap' AND name = {}",
         literal(CONTROL_TABLE_NAME)
     ))

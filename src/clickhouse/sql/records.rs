@@ -39,17 +39,10 @@ fn among(column: &str, targets: &[(&str, &str)]) -> String {
 
 /// A-4: what these tables are. They are given by database and name.
 pub(in crate::clickhouse) fn target_tables(targets: &[(&str, &str)]) -> Inner {
-    Inner::new(format!(
-        "SELECT {SERVER}, database, name, toString(uuid) AS uuid, engine, engine_full, create_table_query, \
-         sorting_key, primary_key, partition_key, sampling_key FROM system.tables WHERE {}",
-        among("name", targets)
-    ))
+    super::tables_where(&among("name", targets))
 }
 
 /// Where they replicate. These columns cost no Keeper request.
 pub(in crate::clickhouse) fn target_replication(targets: &[(&str, &str)]) -> Inner {
-    Inner::new(format!(
-        "SELECT {SERVER}, database, table, zookeeper_name, zookeeper_path, replica_name FROM system.replicas WHERE {}",
-        among("table", targets)
-    ))
+    super::replication_where(&among("table", targets))
 }

@@ -8,13 +8,13 @@ pub use crate::sql::sharding_key::ShardingKey;
 pub use facts::{Layout, LayoutAnswer, LayoutAsk, Scan, ScanAnswer, Scanned};
 
 use crate::admission::Terms;
-use crate::admission::preflight::columns::{Column, columns_of};
 use crate::observation::failure::{ReadFailure, Silence};
 use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::unread::{read_failure, read_failures};
 use crate::sql::distributed::Distributed;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::TableName;
+use crate::sql::table::column::Column;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -182,19 +182,16 @@ fn key_on(names: &Names, distributed: &str, layout: &Layout, replica: &str) -> R
     let key = ShardingKey::parse(&without_redundant(&key))
         .map_err(|why| refuse(&format!("has a sharding key that {why},")))?;
 
-    let candidate = layout.tables.get(&names.candidate).and_then(|(_, create)| columns_of(create));
-    let (candidate, own) = (candidate.unwrap_or_default(), columns_of(create).unwrap_or_default());
+    let candidate = layout.tables.get(&names.candidate).and_then(|(_, create)| Column::all_of(create));
+    let (candidate, own) = (candidate.unwrap_or_default(), Column::all_of(create).unwrap_or_default());
     for name in key.columns() {
         // Another type hashes differently. An ALIAS is more of the author's SQL, which the operator's user would evaluate.
         let stored = |columns: &[Column]| {
-            columns
-                .iter()
-                .find(|column| column.name == *name && column.stored)
-                .map(|column| column.data_type.clone())
+            columns.iter().find(|column| column.name == *name && column.is_stored()).cloned()
         };
         let wanted = stored(&own)
             .ok_or_else(|| refuse(&format!("has a sharding key whose {name} is not a stored column")))?;
-        if stored(&candidate) != Some(wanted) {
+        if !stored(&candidate).is_some_and(|column| column.has_type_of(&wanted)) {
             let message = format!(
                 "distributeBy: the candidate on {replica} does not store column {name} with the type that it has in {distributed}"
             );

@@ -1,12 +1,12 @@
 //! N-5, P-4: whether a dependent of the target works as before with the candidate in its place.
 
-use super::columns::{Column, columns_of, gains_aggregate, holds, uuids_as_text};
+use super::columns::{gains_aggregate, holds, uuids_as_text};
 use super::usage::{Selection, Usage, names_in};
 use super::{Definition, ReplicaFacts};
 use crate::observation::rebuild::Both;
 use crate::sql::engine::EngineName;
 use crate::sql::parse::tokenize;
-use crate::sql::table::column::Readable;
+use crate::sql::table::column::{Column, Readable};
 use crate::types::identity::Names;
 
 /// Target and candidate on one replica.
@@ -27,8 +27,8 @@ impl<'a> Swap<'a> {
         let (old, new) = (find(&names.target)?, find(&names.candidate)?);
         Some(Self {
             tables: [old, new],
-            old: columns_of(&old.create_query)?,
-            new: columns_of(&new.create_query)?,
+            old: Column::all_of(&old.create_query)?,
+            new: Column::all_of(&new.create_query)?,
             is_rebuild,
         })
     }
@@ -39,7 +39,7 @@ impl<'a> Swap<'a> {
         let Selection { named, starred, whole_rows } = usage.selection();
         let accepted = self.left_to_the_rebuild(usage.of);
         let lost = self.lost(|old, new| {
-            let needs = match old.readable {
+            let needs = match old.readable() {
                 Readable::Never => return false,
                 Readable::Always if whole_rows || starred.contains(&old.name) => Readable::Always,
                 // The columns of a Nested are called `nested.column`.
@@ -50,13 +50,13 @@ impl<'a> Swap<'a> {
             };
             let is_accepted = accepted.contains(&old.name);
             new.is_none_or(|new| {
-                new.readable < needs || !fits(old, new, |kept| is_accepted || holds(kept, new), usage)
+                new.readable() < needs || !fits(old, new, |kept| is_accepted || holds(kept, new), usage)
             })
         });
         let visible = |columns: &'_ [Column]| -> Vec<String> {
             columns
                 .iter()
-                .filter(|its| its.readable == Readable::Always)
+                .filter(|its| its.readable() == Readable::Always)
                 .map(|its| its.name.clone())
                 .collect()
         };
@@ -76,10 +76,10 @@ impl<'a> Swap<'a> {
     /// The same for what inserts the columns that it declares.
     pub(super) fn against_writer(&self, usage: &Usage<'_>) -> Option<String> {
         self.lost(|old, new| {
-            old.readable != Readable::ByName
+            old.readable() != Readable::ByName
                 && usage.declared.iter().any(|its| its.name == old.name)
                 && new.is_none_or(|new| {
-                    new.readable == Readable::ByName
+                    new.readable() == Readable::ByName
                         || !fits(old, new, |kept| holds(new, kept) || gains_aggregate(old, new), usage)
                 })
         })
@@ -89,7 +89,7 @@ impl<'a> Swap<'a> {
     pub(super) fn against_filter(&self, filter: &str) -> Option<String> {
         let named = names_in(&tokenize(filter)?);
         let works =
-            |old, new: &Column| new.readable != Readable::Never && (holds(old, new) || holds(new, old));
+            |old, new: &Column| new.readable() != Readable::Never && (holds(old, new) || holds(new, old));
         self.lost(|old, new| named.contains(&old.name) && !new.is_some_and(|new| works(old, new)))
     }
 
@@ -116,6 +116,5 @@ impl<'a> Swap<'a> {
 
 /// Whether the type stays, or `converts` without loss with the type that the dependent has for the column.
 fn fits(old: &Column, new: &Column, converts: impl Fn(&Column) -> bool, usage: &Usage<'_>) -> bool {
-    old.data_type == new.data_type
-        || converts(usage.declared.iter().find(|its| its.name == old.name).unwrap_or(old))
+    old.has_type_of(new) || converts(usage.declared.iter().find(|its| its.name == old.name).unwrap_or(old))
 }

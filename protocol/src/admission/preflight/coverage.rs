@@ -3,10 +3,11 @@
 //! The two partition keys and the view's query tell. Whatever they leave open counts as not covered.
 
 use super::Definition;
-use super::columns::{columns_of, zone_of};
+use super::columns::zone_of;
 use super::usage::Usage;
 use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
 use crate::sql::shape::Shape;
+use crate::sql::table::column::Column;
 use crate::sql::walk::{called, find, inside, name, split_list};
 use std::collections::BTreeSet;
 
@@ -66,7 +67,7 @@ impl Replaced<'_> {
 
     /// The time zone of each time that the key reads. It is empty for the server's.
     fn zones(&self, key: &[Vec<Token>]) -> Option<BTreeSet<String>> {
-        let mut columns = columns_of(&self.definition.create_query)?;
+        let mut columns = Column::all_of(&self.definition.create_query)?;
         columns.retain(|column| key.iter().flatten().any(|token| name(token) == Some(&column.name)));
         Some(columns.iter().filter_map(zone_of).collect())
     }

@@ -1,15 +1,13 @@
 //! What the text of a view, a dictionary or a forwarding table says: which tables it uses, and which of their columns.
 
 use super::Definition;
-use super::columns::{Column, column};
 use super::merge::Pattern;
 use crate::sql::engine::EngineName;
 use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
+use crate::sql::table::column::Column;
 use crate::sql::table::graph::destination;
 use crate::sql::table::graph::forwards;
-use crate::sql::walk::{
-    Brackets, called, depths, name, name_or_text, parenthesised, split_list, split_parenthesised,
-};
+use crate::sql::walk::{Brackets, called, depths, name, name_or_text, parenthesised, split_parenthesised};
 use std::collections::BTreeSet;
 
 /// A definition in its parts.
@@ -28,7 +26,7 @@ impl<'a> Usage<'a> {
         let ends_head = |token: &Token| *token == Token::Symbol('(') || token.is_word("AS");
         let rest = &tokens[tokens.iter().position(ends_head).unwrap_or(tokens.len())..];
         let (list, body) = split_parenthesised(rest).unwrap_or((&[], rest));
-        let declared = split_list(list).into_iter().filter_map(column).collect();
+        let declared = Column::all_in(list);
         let mut body = body.to_vec();
         if of.engine.is_view() {
             body.drain(..body.iter().position(|token| token.is_word("AS")).unwrap_or_default());
@@ -82,7 +80,7 @@ impl<'a> Usage<'a> {
 
     /// Which columns it reads. A name counts for every table of the query.
     pub(super) fn selection(&self) -> Selection {
-        let declared = || self.declared.iter().filter(|its| its.stored).map(|its| its.name.clone());
+        let declared = || self.declared.iter().filter(|its| its.is_stored()).map(|its| its.name.clone());
         let mut selection = Selection::default();
         let is_dictionary = self.of.engine.is_dictionary();
         if self.of.engine.is_view() || (is_dictionary && argument(&self.body, "QUERY").is_some()) {

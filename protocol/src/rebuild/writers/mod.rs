@@ -143,14 +143,14 @@ impl<'a> Inflow<'a> {
         Self { tables: tables.collect(), inlets, is_sharded }
     }
 
-    fn is(&self, table: &TableName, engine: &str) -> bool {
-        self.tables.iter().any(|it| it.name == *table && it.engine.ends_with(engine))
+    fn is(&self, table: &TableName, class: EngineClass) -> bool {
+        self.tables.iter().any(|it| it.name == *table && it.engine.class() == class)
     }
 
     /// Gives the tables that an insert into `start` reaches, up to the first MergeTree table on each path. When that table is paused,
     /// it refuses the insert before anything behind it gets a row.
     fn reached_from<'b>(&'b self, start: &'b TableName) -> BTreeSet<&'b TableName> {
-        self.inlets.reached_from(start, |table| self.is(table, "MergeTree"))
+        self.inlets.reached_from(start, |table| self.is(table, EngineClass::MergeTree))
     }
 
     /// Gives each Kafka table with the tables that its rows reach, up to the first MergeTree table on each path.
@@ -169,7 +169,7 @@ impl<'a> Inflow<'a> {
         let mut levels: BTreeMap<usize, Vec<(String, String)>> = BTreeMap::new();
         for (name, distance) in self.inlets.distances() {
             let TableName { database, table } = name.clone();
-            if distance == 0 || !self.is(name, "MergeTree") {
+            if distance == 0 || !self.is(name, EngineClass::MergeTree) {
                 continue;
             }
             if !allowed.iter().any(|scope| scope.covers(&database)) {
@@ -289,8 +289,8 @@ impl<'a> Inflow<'a> {
         let effect = |writer: &Writer| {
             let into = self.inlets.entered_by(&writer.query)?;
             let ends_deduplication = |table: &TableName| {
-                let is_view = table != into && self.is(table, "MaterializedView");
-                self.is(table, "Buffer") || (is_view && !writer.deduplicates_in_views)
+                let is_view = table != into && self.is(table, EngineClass::MaterializedView);
+                self.is(table, EngineClass::Buffer) || (is_view && !writer.deduplicates_in_views)
             };
             self.inlets
                 .reached_from(into, ends_deduplication)
@@ -323,7 +323,7 @@ impl<'a> Inflow<'a> {
     /// Finds the views, Distributed tables and Buffer tables whose rows would not fit the new table's columns. A Distributed or Buffer
     /// table that nothing writes to is left out.
     pub(crate) fn on_forwarders(&self, writers: &[Writer], mapping: &Mapping) -> Vec<Effect> {
-        let views = self.inlets.tables().filter(|it| self.is(it, "MaterializedView"));
+        let views = self.inlets.tables().filter(|it| self.is(it, EngineClass::MaterializedView));
         let entered = BTreeSet::from_iter(
             writers.iter().filter_map(|it| self.inlets.entered_by(&it.query)).chain(views),
         );
@@ -353,9 +353,9 @@ impl<'a> Inflow<'a> {
             // Another view or shard can store a batch of messages before the paused table refuses it, and then gets it again with the
             // retry.
             for reached in self.reached_from(&table.name) {
-                let text = if !self.is(reached, "MergeTree") && self.inlets.views_of(reached) > 1 {
+                let text = if !self.is(reached, EngineClass::MergeTree) && self.inlets.views_of(reached) > 1 {
                     "a second view can get messages twice, unless it reads a stored table"
-                } else if self.is_sharded && self.is(reached, "Distributed") {
+                } else if self.is_sharded && self.is(reached, EngineClass::Distributed) {
                     "one shard can get messages twice, unless the view writes to a local table"
                 } else {
                     continue;
@@ -369,7 +369,7 @@ impl<'a> Inflow<'a> {
     /// Says what happens to a client whose inserts wait in the workload during the switch. A Buffer table flushes outside the workload,
     /// so the rows behind it still meet the paused table (Y-17).
     fn of_waiting(&self, writer: &Writer, into: &TableName, slots: u64) -> (Option<Risk>, &'static str) {
-        let mut buffers = self.reached_from(into).into_iter().filter(|it| self.is(it, "Buffer"));
+        let mut buffers = self.reached_from(into).into_iter().filter(|it| self.is(it, EngineClass::Buffer));
         let behind =
             buffers.find_map(|it| Some(self.of_the_pause(writer, it)).filter(|(risk, _)| risk.is_some()));
         let text = if (1..=slots).contains(&writer.queries_max) {
@@ -386,20 +386,21 @@ impl<'a> Inflow<'a> {
 
     fn of_the_pause(&self, writer: &Writer, into: &TableName) -> (Option<Risk>, &'static str) {
         let reached = self.reached_from(into);
-        let reaches = |engine: &str| reached.iter().any(|table| self.is(table, engine));
-        let forks = reached.iter().any(|table| self.is(table, "Null") && self.inlets.views_of(table) > 1);
-        if writer.unwaited && !self.is(into, "Buffer") {
+        let reaches = |class: EngineClass| reached.iter().any(|table| self.is(table, class));
+        let forks =
+            reached.iter().any(|table| self.is(table, EngineClass::Null) && self.inlets.views_of(table) > 1);
+        if writer.unwaited && !self.is(into, EngineClass::Buffer) {
             (Some(Risk::LostInserts), "with wait_for_async_insert = 0, inserts of the pause are lost")
         } else if writer.ignores_view_errors && !self.inlets.is_end(into) {
             (Some(Risk::LostInserts), "with materialized_views_ignore_errors, rows of the pause are lost")
         } else if forks {
             (Some(Risk::RepeatedInserts), "a retry can double rows behind the second view of a Null table")
-        } else if self.is_sharded && reaches("Distributed") && !writer.queues_all_shards {
+        } else if self.is_sharded && reaches(EngineClass::Distributed) && !writer.queues_all_shards {
             let effect = "a retry can double one shard's rows, unless inserts run in the background with prefer_localhost_replica = 0";
             (Some(Risk::RepeatedInserts), effect)
-        } else if self.is(into, "Buffer") {
+        } else if self.is(into, EngineClass::Buffer) {
             (None, "its rows arrive after the pause, but it can get error 252, and must then retry")
-        } else if self.is(into, "Distributed") && writer.queues_all_shards {
+        } else if self.is(into, EngineClass::Distributed) && writer.queues_all_shards {
             (None, "its rows arrive after the pause")
         } else {
             (None, "gets error 252 or 741 during the pause, and must retry")

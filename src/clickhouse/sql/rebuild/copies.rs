@@ -36,9 +36,9 @@ pub(in crate::clickhouse) fn configuration() -> [Inner; 5] {
 pub(crate) fn listed_tables(cluster: &str, database: Option<&str>) -> Inner {
     let in_database = database.map_or_else(|| "1".to_owned(), |it| format!("database = {}", literal(it)));
     Inner::new(format!(
-        "SELECT ifNull(c.shard, 0) AS shard, toValidUTF8(t.db) AS database, toValidUTF8(t.listed) AS name, t.id AS uuid, \
-         if(t.kind = 'TableProxy', ifNull(d.unloaded, ''), t.kind) AS engine, ifNull(r.path, '') AS keeper_path, \
-         if(t.kind = 'MaterializedView', ifNull(d.text, ''), '') AS create_view \
+        "SELECT ifNull(c.shard, 0) AS shard, ifNull(r.path, '') AS keeper_path, \
+         tuple(toValidUTF8(t.db), toValidUTF8(t.listed), t.id, if(t.kind = 'TableProxy', ifNull(d.unloaded, ''), t.kind), '', \
+         if(t.kind = 'MaterializedView', ifNull(d.text, ''), '')) AS listed_table \
          FROM (SELECT 0 AS dummy, database AS db, name AS listed, toString(uuid) AS id, engine AS kind \
          FROM system.tables WHERE {OWN_DATABASES} AND ({in_database} OR engine = 'MaterializedView')) AS t \
          LEFT JOIN (SELECT database AS db, name AS listed, extract(engine_full, '^[A-Za-z]+') AS unloaded, toValidUTF8(create_table_query) AS text \

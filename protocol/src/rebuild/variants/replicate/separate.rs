@@ -2,8 +2,8 @@
 
 use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
-use crate::sql::refreshable::Refreshable;
 use crate::sql::table::class::EngineClass;
+use crate::sql::table::listed::ListedTable;
 use crate::sql::table::view::inner_names;
 use crate::types::identity::is_beside_target;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,14 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug, Clone, serde::Deserialize)]
 pub struct Listed {
     shard: u32,
-    pub database: String,
-    pub name: String,
-    uuid: String,
-    engine: String,
     /// It is empty unless the table is replicated.
     keeper_path: String,
-    /// It is empty unless this is a materialized view.
-    create_view: String,
+    /// Only a materialized view has its CREATE statement.
+    #[serde(rename = "listed_table")]
+    pub table: ListedTable,
 }
 
 /// Why the replicas of a shard do not share a table. If the servers differ, the first reason counts.
@@ -79,12 +76,6 @@ impl Reason {
     }
 }
 
-impl Listed {
-    fn table_name(&self) -> TableName {
-        TableName { database: self.database.clone(), table: self.name.clone() }
-    }
-}
-
 /// Whether a table of this engine stores its rows on its own server only.
 pub(super) fn is_local(engine: &str) -> bool {
     use EngineClass::{File, Join, Local, Log, Set};
@@ -98,27 +89,30 @@ fn is_plain(engine: &str) -> bool {
 /// Gives the separate ones among the tables of all servers, by name, without the operator's own.
 pub fn among(listed: &[Listed]) -> Vec<Separate> {
     let (mut views_of_inner, mut refreshed) = (BTreeMap::new(), BTreeSet::new());
-    for view in listed.iter().filter(|it| it.engine.is_materialized_view()) {
+    let tables = || listed.iter().map(|copy| &copy.table);
+    for view in tables().filter(|table| table.is_materialized_view()) {
         for table in inner_names(&view.name, &view.uuid) {
-            views_of_inner.insert(TableName { database: view.database.clone(), table }, view.table_name());
+            views_of_inner.insert(TableName { database: view.database.clone(), table }, view.full_name());
         }
-        let replacing = Refreshable::of(&view.create_view).filter(|it| !it.appends);
-        refreshed.extend(replacing.map(|it| it.to.unwrap_or_else(|| view.table_name())));
+        let replacing = view.refreshable().filter(|refresh| !refresh.appends);
+        refreshed.extend(replacing.map(|refresh| refresh.to.unwrap_or_else(|| view.full_name())));
     }
     let mut copies: BTreeMap<(TableName, bool), Vec<&Listed>> = BTreeMap::new();
-    let names = BTreeSet::from_iter(listed.iter().map(|it| (it.database.as_str(), it.name.as_str())));
-    let is_ours = |it: &Listed| is_beside_target(&it.name, |target| names.contains(&(&it.database, target)));
-    // A running refresh fills a table whose name begins with `.tmp`.
-    for table in listed.iter().filter(|it| !is_ours(it) && !it.name.starts_with(".tmp")) {
-        let view = views_of_inner.get(&table.table_name());
-        let name = view.cloned().unwrap_or_else(|| table.table_name());
-        copies.entry((name, view.is_some())).or_default().push(table);
+    let names = BTreeSet::from_iter(tables().map(|table| (table.database.as_str(), table.name.as_str())));
+    for copy @ Listed { table, .. } in listed {
+        let is_ours = is_beside_target(&table.name, |target| names.contains(&(&table.database, target)));
+        // A running refresh fills a table whose name begins with `.tmp`.
+        if !is_ours && !table.name.starts_with(".tmp") {
+            let view = views_of_inner.get(&table.full_name());
+            let name = view.cloned().unwrap_or_else(|| table.full_name());
+            copies.entry((name, view.is_some())).or_default().push(copy);
+        }
     }
     let separate = copies.into_iter().filter_map(|((name, is_inner), copies)| {
         let reason_of = |copy: &&Listed| {
             let has_another_path =
                 |peer: &&Listed| peer.shard == copy.shard && peer.keeper_path != copy.keeper_path;
-            match copy.engine.as_str() {
+            match copy.table.engine.as_str() {
                 engine if is_local(engine) && refreshed.contains(&name) => Some(Reason::Refreshed),
                 engine if is_plain(engine) => Some(Reason::Plain),
                 _ if copies.iter().any(has_another_path) => Some(Reason::KeeperPaths),
@@ -140,12 +134,12 @@ mod tests {
     fn only_the_replicas_of_one_shard_must_share_a_keeper_path() {
         let on = |(shard, keeper_path): (u32, &str)| Listed {
             shard,
-            database: "d".to_owned(),
-            name: "t".to_owned(),
-            uuid: String::new(),
-            engine: "ReplicatedMergeTree".to_owned(),
             keeper_path: keeper_path.to_owned(),
-            create_view: String::new(),
+            table: ListedTable {
+                name: "t".to_owned(),
+                engine: "ReplicatedMergeTree".to_owned(),
+                ..ListedTable::default()
+            },
         };
         assert_eq!(among(&[(1, "/a"), (1, "/a"), (2, "/b"), (2, "/b")].map(on)), []);
         assert_eq!(
