@@ -36,6 +36,8 @@ pub struct Chunk {
     pub is_excluded: bool,
     /// These large parts have rows of the chunk. They change no result, but a server selects rows faster by a part's name.
     pub large_parts: Vec<Part>,
+    /// The chunk is exactly `large_parts`, and is selected by their names alone. It misses a part that merges meanwhile (Y-5).
+    pub is_by_name: bool,
 }
 
 /// Tells a query that runs on one shard how far to read the old table on every shard.
@@ -163,7 +165,19 @@ impl Chunk {
         let has_borders = |(id, range): (&String, &Range<u64>)| {
             is_border(source, id, range.start, unit) && is_border(source, id, range.end, unit)
         };
-        self.slice.as_ref().is_none_or(has_part) && self.ranges.iter().all(has_borders)
+        self.slice.as_ref().is_none_or(has_part)
+            && self.ranges.iter().all(has_borders)
+            && (!self.is_by_name || self.names_all_parts(source))
+    }
+
+    /// Whether `large_parts` have all rows of the chunk, and no others.
+    pub(crate) fn names_all_parts(&self, source: &Parts) -> bool {
+        let is_cut = |(id, range): (&String, &Range<u64>)| {
+            source.has_part_across(id, range.start) || source.has_part_across(id, range.end)
+        };
+        self.parts(source).map(|part| &part.name).eq(self.large_parts.iter().map(|part| &part.name))
+            && !self.ranges.iter().any(is_cut)
+            && self.slice.is_none()
     }
 
     /// Records this chunk as copied and verified, by advancing the position of each of its partitions. `source` has the parts from

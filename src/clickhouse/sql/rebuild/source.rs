@@ -115,7 +115,10 @@ fn overlapping(ranges: &Ranges) -> String {
     format!("{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end}", partitions(ranges))
 }
 
-fn blocks_of(method: &Method, Chunk { ranges, slice, large_parts, .. }: &Chunk) -> String {
+fn blocks_of(method: &Method, Chunk { ranges, slice, large_parts, is_by_name, .. }: &Chunk) -> String {
+    if *is_by_name {
+        return format!("_part IN ({})", literals(large_parts.iter().map(|part| part.name.as_str())));
+    }
     let ranges = &unprefixed(method, ranges);
     let Range { start, end } = bounds(ranges);
     let blocks = match method.unit {

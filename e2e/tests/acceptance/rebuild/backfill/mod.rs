@@ -37,6 +37,9 @@ pub const CASES: &[Case] = &[
     case("backfill_beside_another_of_its_source", ONE_SERVER, |s| Box::pin(history::shared_source(s))),
     case("backfill_that_would_lose_history", ONE_SERVER, |s| Box::pin(history::late_correction(s))),
     case("backfill_of_two_views_whose_source_keeps_merging", ONE_SERVER, |s| Box::pin(slices::two_views(s))),
+    case("backfill_of_parts_that_merge_after_they_are_named", ONE_SERVER, |s| {
+        Box::pin(slices::named_parts_merge(s))
+    }),
     case("backfill_follows_a_reattached_part", ONE_SERVER, |s| Box::pin(live::reattached_part(s))),
     // A backfill differs from a rebuild in the ledger of its chunks, in the source that it pauses, and in its seal.
     case("backfill_operator_killed", 2, |s| {

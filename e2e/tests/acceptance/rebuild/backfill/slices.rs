@@ -51,3 +51,30 @@ pub async fn two_views(s: &mut Stage) -> Result<()> {
     has_outcome(&trial.switch().await?, &["Succeeded"])?;
     trial.has_rows("SELECT * FROM {table} FINAL", &VIEWS.join(" UNION ALL ")).await
 }
+
+/// The first chunk names its two parts, and they merge before the server gets its INSERT and its checksum's query.
+// proves: Y-5
+pub async fn named_parts_merge(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = &Trial::new(s, "named");
+    let totals =
+        Table { columns: "site UInt64, views UInt64", engine: "SummingMergeTree", keys: "ORDER BY site" };
+    trial
+        .create_rollup(totals, Table { columns: "id UInt64", engine: "MergeTree", keys: "ORDER BY id" })
+        .await?;
+    for first in [0, 70_000] {
+        trial.sql(&format!("INSERT INTO {{table}}_raw SELECT number FROM numbers({first}, 70000)")).await?;
+    }
+    trial.create_views("", &VIEWS[..1]).await?;
+
+    let by_name = s.env.rule(Rule::new(Fault::HoldRequest).containing("_raw` WHERE _part IN (").lasting())?;
+    trial.start(json!({"backfill": {}})).await?;
+    by_name.reached(2, LONG).await?;
+    trial.sql("OPTIMIZE TABLE {table}_raw FINAL SETTINGS alter_sync = 2").await?;
+    by_name.release();
+    by_name.remove();
+
+    trial.caught_up().await?;
+    has_outcome(&trial.switch().await?, &["Succeeded"])?;
+    trial.has_rows("SELECT * FROM {table} FINAL", VIEWS[0]).await
+}

@@ -7,6 +7,7 @@ use crate::driver::rebuild::port::{Rows, Sought, Statements};
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Ends;
 use crate::rebuild::chunks::chunk::{ByShard, Chunk, Limit};
+use crate::rebuild::chunks::unit::Unit;
 use crate::record::rebuild::{Group, Stage};
 use crate::types::risk::Risk;
 
@@ -31,9 +32,14 @@ pub(super) fn next_chunks(
             Chunk::next(group, &copier.source, &goals[at], method.unit, limit(round, method.is_ordered()));
         let usual = usual.filter(|_| !is_slicing || group.sliced.is_some())?;
         let chunk = without_a_sort(round, at, &goals[at], &usual).unwrap_or(usual);
-        let parts = chunk.ranges.iter().flat_map(|(id, range)| copier.source.within(id, range));
+        let large_rows = run.request.threshold(LARGE_ROWS);
         Some(Chunk {
-            large_parts: parts.filter(|it| it.rows >= LARGE_ROWS).take(NAMED_PARTS_MAX).cloned().collect(),
+            large_parts: chunk
+                .parts(&copier.source)
+                .filter(|it| it.rows >= large_rows)
+                .take(NAMED_PARTS_MAX)
+                .cloned()
+                .collect(),
             rivals: method.prefers_placed_rows().then(|| rivals(round, goals, &chunk)),
             shard: round.shard(at),
             expired_seconds: drops_expired_rows
@@ -67,6 +73,13 @@ pub(super) async fn confirmed_chunks(
             round.shortcuts.unmerged.extend(chunk.ranges.keys().cloned());
             return Err(Stop::Later(0, None));
         }
+        // A condition on blocks costs about as much as a usual view. A pause cannot afford to lose a chunk to a merge.
+        chunk.is_by_name = method.feed().is_some()
+            && method.unit != Unit::Partition
+            && round.run.record.paused_ms.is_none()
+            && !round.shortcuts.has_lost_a_named_part
+            && !chunk.large_parts.is_empty()
+            && chunk.names_all_parts(&copier.source);
     }
     Ok(chunks)
 }

@@ -24,6 +24,8 @@ const LASTING_SECONDS: u64 = 7 * 86_400;
 pub(in crate::driver::rebuild) struct Shortcuts {
     /// Whether a comparison of the two tables has begun. From then on, a chunk may go into a partition that is already compared.
     pub(in crate::driver::rebuild) has_compared: bool,
+    /// A merge has cost a chunk that was selected by its parts' names, so the later chunks are selected by blocks.
+    pub(in crate::driver::rebuild) has_lost_a_named_part: bool,
     /// The partitions in which a part looks merged but may still repeat a key, such as a part that was attached from a plain
     /// MergeTree. An empty id stands for all partitions.
     pub(in crate::driver::rebuild) unmerged: Partitions,

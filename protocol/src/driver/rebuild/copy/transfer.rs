@@ -181,7 +181,10 @@ async fn prove(
             }
             // Count a large part that was replaced during its first slice. If that happens in a later slice, the next round
             // counts it.
-            Verdict::Overtaken => lost_slices += u32::from(batch.begins_slices(groups)),
+            Verdict::Overtaken => {
+                lost_slices += u32::from(batch.begins_slices(groups));
+                round.shortcuts.has_lost_a_named_part |= batch.transfers.iter().any(|it| it.chunk.is_by_name);
+            }
             Verdict::Different { weight } if round.pace.mismatches + weight >= MISMATCHES_MAX => {
                 let columns = differing_columns(round, &batch, &after).await.unwrap_or_default();
                 return Err(Stop::Fail(batch.difference(round.method, &after, &columns)));
