@@ -12,17 +12,26 @@ use publication_protocol::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 /// How long callers wait for the request in flight. It may be slow because of a table that is none of theirs.
 const PATIENCE: Duration = Duration::from_secs(1);
 
+/// The requests of all kinds that one login has in flight on one server. While the others wait, a crowd gathers in a few of them.
+/// With two, a single slow read delays nobody.
+const IN_FLIGHT_MAX: usize = 2;
+
 /// The reads that take keys of the type `K`, such as table names, and give a `T` for all of those keys.
-pub(in crate::clickhouse) struct SharedReads<K, T>(Mutex<BTreeMap<Digest, Weak<Lane<K, T>>>>);
+pub(in crate::clickhouse) struct SharedReads<K, T>(Mutex<Lanes<K, T>>);
+
+/// By the login with its server, and by the kind of read.
+type Lanes<K, T> = BTreeMap<(Digest, Digest), Weak<Lane<K, T>>>;
 
 /// The callers of one kind of read, with one login and on one server.
 struct Lane<K, T> {
     in_flight: tokio::sync::Mutex<()>,
+    /// All lanes of the login on this server have the same one.
+    server_turns: Arc<Semaphore>,
     waiting: Mutex<Vec<Caller<K, T>>>,
 }
 
@@ -62,8 +71,8 @@ impl<K: Ord + Clone, T> SharedReads<K, T> {
         };
         let shared = match connection.shared_login() {
             Some(login) => {
-                let lane = Canonical::new("lane").bytes(login.bytes()).text(&endpoint.url).text(kind);
-                self.lane(lane.digest()).join(Arc::new(keys.clone()), &ask).await
+                let server = Canonical::new("server").bytes(login.bytes()).text(&endpoint.url).digest();
+                self.lane(server, Digest::of_bytes(kind.as_bytes())).join(Arc::new(keys.clone()), &ask).await
             }
             None => None,
         };
@@ -75,12 +84,23 @@ impl<K: Ord + Clone, T> SharedReads<K, T> {
         Ok((server, found))
     }
 
-    fn lane(&self, id: Digest) -> Arc<Lane<K, T>> {
+    fn lane(&self, server: Digest, kind: Digest) -> Arc<Lane<K, T>> {
         let mut all = self.0.lock();
         all.retain(|_, lane| lane.strong_count() > 0);
-        let new = || Arc::new(Lane { in_flight: tokio::sync::Mutex::default(), waiting: Mutex::default() });
-        let lane = all.get(&id).and_then(Weak::upgrade).unwrap_or_else(new);
-        all.insert(id, Arc::downgrade(&lane));
+        if let Some(lane) = all.get(&(server, kind)).and_then(Weak::upgrade) {
+            return lane;
+        }
+        let sibling = all.iter().filter(|((of, _), _)| *of == server).find_map(|(_, lane)| lane.upgrade());
+        let server_turns = match sibling {
+            Some(sibling) => Arc::clone(&sibling.server_turns),
+            None => Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
+        };
+        let lane = Arc::new(Lane {
+            in_flight: tokio::sync::Mutex::default(),
+            server_turns,
+            waiting: Mutex::default(),
+        });
+        all.insert((server, kind), Arc::downgrade(&lane));
         lane
     }
 }
@@ -99,10 +119,11 @@ impl<K: Ord + Clone, T> Lane<K, T> {
         self.waiting.lock().push(Caller { keys: Arc::clone(&keys), answer });
         // The tables of a set ask at the same moment.
         tokio::task::yield_now().await;
+        let both_turns = async { (self.in_flight.lock().await, self.server_turns.acquire().await) };
         let turn = tokio::select! {
             biased;
             answer = &mut answered => return answer.ok(),
-            turn = tokio::time::timeout(PATIENCE, self.in_flight.lock()) => turn,
+            turn = tokio::time::timeout(PATIENCE, both_turns) => turn,
         };
         let callers = self.take_with(&keys);
         if !callers.is_empty() {

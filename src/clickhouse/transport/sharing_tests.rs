@@ -147,3 +147,20 @@ async fn each_caller_checks_which_server_has_answered() {
     assert_eq!(answers, (Ok(true), Err(ReadFailure::WrongServer)));
     assert_eq!(server.requests(), [[1, 2]]);
 }
+
+// proves: B-13
+#[tokio::test]
+async fn one_slow_read_delays_no_other_kind_and_two_make_the_others_gather() {
+    let (server, connection) = (Server::new(), connect(spec("publisher")));
+    let mut slow = Box::pin(server.ask_as(&connection, "parts", 0));
+    begin(&mut slow).await;
+    assert_eq!(server.ask(1).await, Ok(true));
+    let mut second = Box::pin(server.ask_as(&connection, "writers", 0));
+    begin(&mut second).await;
+    let (mut early, mut late) = (Box::pin(server.ask(2)), Box::pin(server.ask(3)));
+    begin(&mut early).await;
+    begin(&mut late).await;
+    server.gate.add_permits(2);
+    assert_eq!(futures::join!(slow, second, early, late), (Ok(true), Ok(true), Ok(true), Ok(true)));
+    assert_eq!(server.requests(), [vec![0], vec![1], vec![0], vec![2, 3]]);
+}
