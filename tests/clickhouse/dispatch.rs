@@ -146,7 +146,7 @@ fn permit() -> (DispatchPermit, Order) {
                 rows: servers().map(|server| (server, stored.clone())).to_vec(),
                 failures: vec![],
             }),
-            PortCall::Replicas { .. } | PortCall::States(_) => {
+            PortCall::Replicas { .. } | PortCall::States { .. } => {
                 PortAnswer::Replicas { replicas: replicas(), activity: None, further: Vec::new() }
             }
             PortCall::Examine(Read::Preflight(ask)) => {
@@ -161,7 +161,7 @@ fn permit() -> (DispatchPermit, Order) {
             }
             PortCall::ReadExact(server, _) => PortAnswer::Exact(Some((server, stored.clone()))),
             PortCall::Scan { .. } => PortAnswer::Scan(Ok(vec![])),
-            PortCall::Witness(..) => PortAnswer::Witnessed(true),
+            PortCall::Witness { .. } => PortAnswer::Witnessed { is_shown: true, has_read_queue: false },
             PortCall::Send(permit, order) => return (permit, order),
             other => panic!("not on the way to a dispatch: {other:?}"),
         };

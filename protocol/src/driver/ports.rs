@@ -35,6 +35,8 @@ pub struct ExtraReads {
     pub preflight: Option<PreflightAsk>,
     /// A rebuild fills the candidate, so such a count must not read its rows.
     pub stored_rows: bool,
+    /// The key of a Keeper record to read at the same time. Only a CAS can prove that it has not changed since.
+    pub record: Option<String>,
 }
 
 /// The tables, and the answers to the [`ExtraReads`].

@@ -1,7 +1,7 @@
 //! Runs the pass of a publication: performs what the driver asks for, over the ports. No decision is made here.
 
 use crate::admission::{failing_queue, is_behind};
-use crate::driver::examination::Answer;
+use crate::driver::examination::{Answer, Read};
 use crate::driver::intent::Intent;
 use crate::driver::placement;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, ExtraReads, FirstReads, Owners};
@@ -10,6 +10,7 @@ use crate::observation::replicas::ReplicasAsk;
 use crate::sql::parse::TableName;
 use crate::types::identity::Names;
 use crate::types::phase::Phase;
+use futures_util::future::{OptionFuture, join};
 
 /// The ports of one pass.
 #[derive(Debug)]
@@ -79,12 +80,12 @@ pub async fn drive(
         driver.pass.report.passed.iter().skip(known).copied().for_each(&written);
         answer = match call {
             PortCall::ReadRecord(key) => PortAnswer::Record(control.read_all(&key).await),
-            PortCall::Replicas { ask, extra } => replicas(catalog, &ask, &extra).await,
-            PortCall::States(ask) => PortAnswer::Replicas {
-                replicas: catalog.states(&ask).await,
-                activity: None,
-                further: Vec::new(),
-            },
+            PortCall::Replicas { ask, extra } => replicas(control, catalog, &ask, &extra).await,
+            PortCall::States { ask, with_activity } => {
+                let writes = OptionFuture::from(with_activity.then(|| catalog.running_writes()));
+                let (replicas, activity) = join(catalog.states(&ask), writes).await;
+                PortAnswer::Replicas { replicas, activity, further: Vec::new() }
+            }
             PortCall::Database(ask) => PortAnswer::Database(catalog.database(&ask).await),
             PortCall::Partitions(ask) => PortAnswer::Partitions(catalog.partitions(&ask).await),
             PortCall::Contents(ask) => PortAnswer::Contents(catalog.contents(&ask).await),
@@ -98,7 +99,11 @@ pub async fn drive(
                 PortAnswer::Mutated(control.mutate(&server, &mutation).await)
             }
             PortCall::ReadExact(server, key) => PortAnswer::Exact(control.read_exact(&server, &key).await),
-            PortCall::Witness(root, version) => PortAnswer::Witnessed(owners.witness(root, version).await),
+            PortCall::Witness { root, version, scan } => {
+                let scan = scan.map(async |(cluster, token)| ddl.scan(&cluster, &[token]).await.is_ok());
+                let (is_shown, scanned) = join(owners.witness(root, version), OptionFuture::from(scan)).await;
+                PortAnswer::Witnessed { is_shown, has_read_queue: scanned == Some(true) }
+            }
             PortCall::OwnerGone(owner) => PortAnswer::OwnerGone(owners.owner_gone(&owner).await),
             PortCall::Send(permit, order) => {
                 let (outcome, refusal) = ddl.send(permit, &order).await;
@@ -118,10 +123,17 @@ pub async fn drive(
     }
 }
 
-async fn replicas(catalog: &impl Catalog, ask: &ReplicasAsk, extra: &ExtraReads) -> PortAnswer {
-    let FirstReads { replicas, activity, creations, preflight } = catalog.first_reads(ask, extra).await;
-    let further = creations.map(Answer::Creations).into_iter().chain(preflight.map(Answer::Preflight));
-    PortAnswer::Replicas { replicas, activity, further: further.collect() }
+async fn replicas(
+    control: &impl ControlTable,
+    catalog: &impl Catalog,
+    ask: &ReplicasAsk,
+    extra: &ExtraReads,
+) -> PortAnswer {
+    let record = extra.record.clone().map(|key| Read::Record(key).perform(control, catalog));
+    let (FirstReads { replicas, activity, creations, preflight }, record) =
+        join(catalog.first_reads(ask, extra), OptionFuture::from(record.map(Box::pin))).await;
+    let further = [creations.map(Answer::Creations), preflight.map(Answer::Preflight), record];
+    PortAnswer::Replicas { replicas, activity, further: further.into_iter().flatten().collect() }
 }
 
 /// If a replica of the candidate is behind because its queue keeps failing, the report says so first. No other pass pays for this read.

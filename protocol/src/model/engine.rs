@@ -269,7 +269,7 @@ impl Engine {
         Ok(match call {
             PortCall::ReadRecord(_) => CallData::ReadRecord,
             PortCall::Replicas { ask, extra } => CallData::Replicas { ask, with_activity: extra.activity },
-            PortCall::States(ask) => CallData::Replicas { ask, with_activity: false },
+            PortCall::States { ask, with_activity } => CallData::Replicas { ask, with_activity },
             PortCall::Examine(Read::Activity) => CallData::Activity,
             PortCall::Examine(Read::Creations(names)) => {
                 CallData::LastWrites(vec![names.target, names.candidate])
@@ -289,7 +289,7 @@ impl Engine {
             PortCall::Backlog(_) => CallData::Backlog,
             PortCall::Mutate(server, mutation) => CallData::Mutate(server, mutation),
             PortCall::ReadExact(server, _) => CallData::ReadExact(server),
-            PortCall::Witness(_, version) => CallData::Witness(version),
+            PortCall::Witness { version, .. } => CallData::Witness(version),
             PortCall::OwnerGone(owner) => CallData::OwnerGone(owner.uid),
             PortCall::Send(permit, order) => {
                 let op = self.intents.iter().position(|i| i.operation == permit.operation());

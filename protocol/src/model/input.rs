@@ -137,7 +137,8 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<PortAnswer, St
             }
             None => None,
         }),
-        InputKey::Witnessed(shown) => PortAnswer::Witnessed(*shown),
+        // The scan follows by itself. One that succeeds changes nothing, so this covers a scan beside the witness too.
+        InputKey::Witnessed(shown) => PortAnswer::Witnessed { is_shown: *shown, has_read_queue: false },
         InputKey::OwnerGone(gone) => PortAnswer::OwnerGone(*gone),
         InputKey::Sent(call, sent) => {
             let (outcome, refusal) = engine.sent(*call, *sent)?;

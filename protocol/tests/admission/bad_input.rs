@@ -29,7 +29,7 @@ fn told(world: &World, name: &str, code: ErrorCode, answer: Option<&ReplicasAnsw
     for pass in 1..=PASSES {
         let mut stepper = Stepper::with(world, &intent(), memory);
         let interesting = |call: &PortCall| {
-            matches!(call, PortCall::Replicas { .. } | PortCall::States(_) | PortCall::Finish(_))
+            matches!(call, PortCall::Replicas { .. } | PortCall::States { .. } | PortCall::Finish(_))
         };
         let report = match (stepper.until(PortAnswer::Begin, interesting), answer) {
             (PortCall::Finish(report), _) => *report,

@@ -49,7 +49,7 @@ fn first(
         let tick = Tick { now: now(1), random: random(1), stopping: false };
         input = match driver.step(input, &tick) {
             PortCall::ReadRecord(_) => PortAnswer::Record(read.clone()),
-            PortCall::Replicas { .. } | PortCall::States(_) => tables_read(replicas.clone()),
+            PortCall::Replicas { .. } | PortCall::States { .. } => tables_read(replicas.clone()),
             PortCall::Examine(Read::Preflight(_)) => {
                 PortAnswer::Examined(Answer::Preflight(preflight.clone()))
             }

@@ -95,7 +95,7 @@ fn right_before_the_first_dispatch_the_facade_is_looked_at_again() {
         let world = World::new(2, true);
         let mut stepper = Stepper::new(&world, &intent());
         // PREPARED is written and shown; then the control table changes.
-        let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness(..)));
+        let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness { .. }));
         spoil(&world);
         let input = stepper.perform(call);
         let report = stepper.finish(input);

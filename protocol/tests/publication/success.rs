@@ -27,8 +27,8 @@ fn an_existing_target_costs_five_mutations_three_statements_four_scans() {
             member_reads: 5,
             // Once, before the record is taken.
             preflights: 1,
-            // Begin, D-1, and one at the end of each statement's observation, which begins with the read-back.
-            slot_reads: 5,
+            // Begin and D-1. Each statement's observation begins with the read-back, and ends in a CAS.
+            slot_reads: 2,
         };
         assert_eq!(world.counts(), expected);
         let phases = ["PREPARED", "DISPATCHING", "RETIRE_DISPATCHING", "DROP_DISPATCHING", "COMPLETED"];

@@ -304,7 +304,7 @@ fn the_witness_comes_before_the_dispatching_cas_and_without_it_there_is_none() {
 /// A worker that has revalidated the catalogs and is about to read the authority for the last time.
 fn before_the_last_read(world: &World) -> (Stepper, PortCall) {
     let mut stepper = Stepper::new(world, &intent());
-    let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness(..)));
+    let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness { .. }));
     let shown = stepper.perform(call);
     let call = stepper.until(shown, |call| matches!(call, PortCall::ReadRecord(_)));
     (stepper, call)
@@ -360,7 +360,7 @@ fn what_finishes_between_two_reads_is_no_contradiction() {
     assert_eq!(world.publications(), 1);
     let mut stepper = Stepper::new(&world, &intent());
     let first = stepper.until(PortAnswer::Begin, |call| {
-        matches!(call, PortCall::Scan { .. } | PortCall::Replicas { .. } | PortCall::States(_))
+        matches!(call, PortCall::Scan { .. } | PortCall::Replicas { .. } | PortCall::States { .. })
     });
     let read = stepper.perform(first);
     // Read before the replicas, the queue can only be behind them: a mixed or early state, never a false end.

@@ -62,7 +62,7 @@ fn the_queue_is_asked_for_what_is_open_and_only_while_it_matters() {
     let row = record_in(Phase::Committed, 2).encode();
     world.lock().stored.push(VersionedRow { row, version: 0 });
     let is_read = |call: &PortCall| {
-        matches!(call, PortCall::Scan { .. } | PortCall::Replicas { .. } | PortCall::States(_))
+        matches!(call, PortCall::Scan { .. } | PortCall::Replicas { .. } | PortCall::States { .. })
     };
     let call = Stepper::new(&world, &intent()).until(PortAnswer::Begin, is_read);
     assert!(reads_tables(&call), "its receipt is stored: {call:?}");
@@ -109,7 +109,7 @@ fn endpoints_that_reach_other_servers_are_noticed_before_the_dispatch() {
     for alter in [elsewhere as fn(&mut AuthorityRead), missing] {
         let world = World::new(2, true);
         let mut stepper = Stepper::new(&world, &intent());
-        let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness(..)));
+        let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness { .. }));
         let shown = stepper.perform(call);
         let call = stepper.until(shown, |call| matches!(call, PortCall::ReadRecord(_)));
         let PortAnswer::Record(mut read) = stepper.perform(call) else { panic!("a read of the slot") };
@@ -219,4 +219,19 @@ fn trouble_that_says_nothing_of_a_rebound_does_not_refuse_it() {
         rebound(|world| world.lock().binding.last_mut().expect("a row").row.payload.push('x'), |_, _| {});
     let waits = matches!(&malformed, Outcome::Waiting(f, _) if f.code == ErrorCode::AuthorityMalformed);
     assert!(waits, "{malformed:?}");
+}
+
+// proves: F, C-3
+#[test]
+fn a_record_that_changes_during_a_good_observation_stops_the_cleanup() {
+    let world = World::new(2, true);
+    let mut stepper = Stepper::new(&world, &intent());
+    let states = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::States { .. }));
+    let mut row = world.lock().stored.last().cloned().expect("a row");
+    row.version += 1;
+    world.lock().stored.push(row);
+    let answer = stepper.perform(states);
+    let call = stepper.until(answer, |call| matches!(call, PortCall::Finish(_) | PortCall::Send(..)));
+    let PortCall::Finish(report) = call else { panic!("{call:?}") };
+    assert_eq!((report.end, report.findings[0].code), (End::Waiting, ErrorCode::CasConflict));
 }

@@ -44,7 +44,11 @@ impl Stepper {
                 let FirstReads { replicas, activity, .. } = block_on(worker.first_reads(&ask, &extra));
                 PortAnswer::Replicas { replicas, activity, further: Vec::new() }
             }
-            PortCall::States(ask) => tables_read(block_on(worker.states(&ask))),
+            PortCall::States { ask, with_activity } => PortAnswer::Replicas {
+                replicas: block_on(worker.states(&ask)),
+                activity: with_activity.then(|| block_on(worker.running_writes())),
+                further: Vec::new(),
+            },
             PortCall::Examine(read) => PortAnswer::Examined(block_on(read.perform(worker, worker))),
             PortCall::Scan { cluster, tokens, .. } => {
                 PortAnswer::Scan(block_on(worker.scan(&cluster, &tokens)))
@@ -54,9 +58,10 @@ impl Stepper {
                 PortAnswer::Mutated(block_on(worker.mutate(&server, &mutation)))
             }
             PortCall::ReadExact(server, key) => PortAnswer::Exact(block_on(worker.read_exact(&server, &key))),
-            PortCall::Witness(root, version) => {
-                PortAnswer::Witnessed(block_on(worker.witness(root, version)))
-            }
+            PortCall::Witness { root, version, .. } => PortAnswer::Witnessed {
+                is_shown: block_on(worker.witness(root, version)),
+                has_read_queue: false,
+            },
             PortCall::OwnerGone(owner) => PortAnswer::OwnerGone(block_on(worker.owner_gone(&owner))),
             PortCall::Send(permit, order) => {
                 let (outcome, refusal) = block_on(worker.send(permit, &order));
@@ -102,7 +107,7 @@ impl Stepper {
 }
 
 pub fn reads_tables(call: &PortCall) -> bool {
-    matches!(call, PortCall::Replicas { .. } | PortCall::States(_))
+    matches!(call, PortCall::Replicas { .. } | PortCall::States { .. })
 }
 
 /// The answer to such a call, with nothing beside the tables.

@@ -18,21 +18,23 @@ pub async fn measure() -> Result<Vec<Figure>> {
     let (mut figures, rounds) = (Vec::new(), sized(5, 1));
     let begun = long(&env, "SELECT now64(6)").await?;
     for shape in [Shape::MergeTree, Shape::Replacing] {
-        let (mut times, mut queries, mut pauses) = (Vec::new(), Vec::new(), Vec::new());
+        let [mut times, mut cpu, mut queries, mut pauses] = [const { Vec::new() }; 4];
         for number in 0..rounds {
             let name = format!("{shape:?}{number}").to_lowercase();
             shape.create(&env, &name, OLD_KEY).await?;
             shape.create(&env, &format!("{name}__pub_new"), shape.new_key()).await?;
             long(&env, &shape::load(&name, ROWS)).await?;
             env.cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {DATABASE}.{name}")).await?;
-            let before = queries_so_far(&env).await?;
+            let (before, cpu_before) = (queries_so_far(&env).await?, bed::servers_cpu_ms(&env)?);
             times.push(ms(bed::succeed(&env, Kind::Rebuild, &name, manifest(&name, json!({}))).await?));
+            cpu.push(bed::servers_cpu_ms(&env)? - cpu_before);
             queries.push(queries_so_far(&env).await? - before);
             pauses.push(succeeded(&env, &name).await?.pause_ms());
             drop_tables(&env, &name).await?;
         }
         figures.extend([
             Figure::new(format!("small {shape:?}: rebuild"), "ms", percentile(&times, 0.5)?).goal(4_000.0),
+            Figure::new(format!("small {shape:?}: servers' CPU"), "ms", percentile(&cpu, 0.5)?),
             Figure::new(format!("small {shape:?}: sent"), "queries", percentile(&queries, 0.5)?).goal(230.0),
             Figure::new(format!("small {shape:?}: pause"), "ms", percentile(&pauses, 0.5)?).goal(500.0),
         ]);

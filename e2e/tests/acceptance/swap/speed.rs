@@ -21,6 +21,7 @@ pub const CASES: &[Case] = &[
     case("speed_doubtful_evidence_in_keeper", 2, |s| Box::pin(doubts_in_keeper(s))),
     case("speed_second_entry_right_behind_the_first", 2, |s| Box::pin(second_entry(s))),
     case("speed_without_the_right_to_read_keeper", 2, |s| Box::pin(without_the_right(s))),
+    case("speed_with_a_profile_that_demands_a_wait", 2, |s| Box::pin(with_a_least_wait(s))),
 ];
 
 /// A server's work is in its SELECT clauses, however they are spread over queries. `budgets.rs` counts them with the usual source.
@@ -270,4 +271,15 @@ async fn without_the_right(s: &mut Stage) -> Result<()> {
     s.published(5).await?;
     expect("reads of Keeper", &reads(&unproven, QUEUE_IN_KEEPER), &0)?;
     at_most("SELECT clauses with the system table", most_clauses(&unproven), CLAUSES_MAX)
+}
+
+/// Polling needs statements that do not wait, so such a profile keeps the system table.
+// proves: N-8
+async fn with_a_least_wait(s: &mut Stage) -> Result<()> {
+    s.env.cluster.sql_everywhere("ALTER USER publisher SETTINGS distributed_ddl_task_timeout MIN 1").await?;
+    s.statement_timeout(178).await?;
+    s.prove_keeper().await?;
+    let records = s.cost(0).await?.records;
+    s.published(5).await?;
+    expect("reads of Keeper", &reads(&records, QUEUE_IN_KEEPER), &0)
 }

@@ -153,7 +153,7 @@ impl Facts {
         self.contents.clear();
     }
 
-    pub(super) fn record(&self, key: String) -> Result<&AuthorityRead, Read> {
+    pub(crate) fn record(&self, key: String) -> Result<&AuthorityRead, Read> {
         self.records.get(&key).ok_or(Read::Record(key))
     }
 

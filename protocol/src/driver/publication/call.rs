@@ -31,7 +31,11 @@ pub enum PortCall {
         extra: ExtraReads,
     },
     /// Reads only as much of the tables as shows what a statement has done. The answer is `Replicas`.
-    States(ReplicasAsk),
+    States {
+        ask: ReplicasAsk,
+        /// The running writes are read at the same time (G-7).
+        with_activity: bool,
+    },
     Database(DatabaseAsk),
     Partitions(PartitionAsk),
     Contents(ContentAsk),
@@ -50,7 +54,12 @@ pub enum PortCall {
     /// Reads the record back from the server that has written it.
     ReadExact(ServerUuid, String),
     /// Shows the record's version in the object's status (C-14).
-    Witness(RootId, u64),
+    Witness {
+        root: RootId,
+        version: u64,
+        /// The DDL queue of this cluster is searched for this token at the same time (N-7).
+        scan: Option<(String, CorrelationToken)>,
+    },
     OwnerGone(Owner),
     /// Sends one statement to the DDL queue, such as the EXCHANGE.
     Send(DispatchPermit, Order),
@@ -89,7 +98,10 @@ pub enum PortAnswer {
     Backlog(Result<Vec<Backlog>, ReadFailure>),
     Mutated(MutationAnswer),
     Exact(Option<(ServerUuid, Option<VersionedRow>)>),
-    Witnessed(bool),
+    Witnessed {
+        is_shown: bool,
+        has_read_queue: bool,
+    },
     OwnerGone(Option<bool>),
     /// `refusal` is set if the server has refused the statement before it reached the queue (N-6).
     Sent {

@@ -10,12 +10,12 @@
 //!      Writing      takes the record: PREPARED                            Then::Take, After::Prepared
 //!         |
 //! (1)  Witnessing   writes the record's version into the status           Then::Prepared
-//!      QueueCheck   makes sure that the DDL queue can be read
+//!      QueueCheck   makes sure that the DDL queue can be read, unless Witnessing has read it
 //!      LastCheck    reads the tables and the record once more
 //!      Writing      records the dispatch, which gives the permit          After::Dispatch
 //!      Sending      sends the EXCHANGE, once
 //!         |
-//! (2)  Observing    reads the DDL queue, the replicas and the record      Then::Observe
+//! (2)  Observing    reads the DDL queue and the replicas                  Then::Observe
 //!      Looking      looks for late writes, before the old table is dropped or retained
 //!         |
 //!         +-- a result:  Writing stores it, and the pass ends             After::Stored
@@ -136,7 +136,9 @@ impl Stage {
                 pass.retries.placing = remembered;
                 placement::resume(pass, *outcome)
             }
-            (Self::Witnessing(stage), PortAnswer::Witnessed(shown)) => stage.resume(pass, shown),
+            (Self::Witnessing(stage), PortAnswer::Witnessed { is_shown, has_read_queue }) => {
+                stage.resume(pass, is_shown, has_read_queue, tick)
+            }
             (Self::QueueCheck(stage), reply) => stage.resume(pass, reply, tick),
             (Self::LastCheck(stage), reply) => stage.resume(pass, reply, tick),
             (Self::Writing(stage), reply) => stage.resume(pass, reply, tick),

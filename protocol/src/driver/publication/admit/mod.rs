@@ -143,6 +143,7 @@ fn extra_reads(pass: &Pass, purpose: Purpose) -> ExtraReads {
         creations: at_once && (terms.refuses_stale || (terms.refuses_writes && !terms.is_filling())),
         preflight: at_once.then(|| PreflightAsk::of(&intent.names, String::new(), None)),
         stored_rows: is_rebuild,
+        record: None,
     }
 }
 

@@ -6,7 +6,8 @@ use crate::authority::Write;
 use crate::authority::control_table::behind_the_fence;
 use crate::driver::examination::expired;
 use crate::driver::intent::release;
-use crate::driver::publication::dispatch::queue_check::QueueCheck;
+use crate::driver::publication::dispatch::last_check::LastCheck;
+use crate::driver::publication::dispatch::queue_check::{QueueCheck, unused_token};
 use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::in_set::gates;
 use crate::driver::publication::{After, End, Pass, PortCall, Requeue, Stage, Then, Tick};
@@ -68,7 +69,10 @@ pub(crate) fn prepared(pass: &mut Pass, stored: StoredRecord, tick: &Tick) -> Th
     if pass.intent.witnessed == Some((pass.intent.root, stored.version)) {
         return QueueCheck::begin(pass, stored, None);
     }
-    let show = PortCall::Witness(pass.intent.root, stored.version);
+    // The log of a `Replicated` database needs more than to be readable (D-1).
+    let has_queue = stored.record.extension.database.is_none();
+    let scan = has_queue.then(|| (pass.intent.names.cluster.clone(), unused_token(pass)));
+    let show = PortCall::Witness { root: pass.intent.root, version: stored.version, scan };
     Stage::Witnessing(Witnessing { stored }).asks(show)
 }
 
@@ -79,11 +83,14 @@ pub(crate) struct Witnessing {
 }
 
 impl Witnessing {
-    pub(crate) fn resume(self, pass: &mut Pass, shown: bool) -> Then {
+    pub(crate) fn resume(self, pass: &mut Pass, is_shown: bool, has_read_queue: bool, tick: &Tick) -> Then {
         let Self { stored } = self;
-        if shown {
+        if is_shown {
             pass.intent.witnessed = Some((pass.intent.root, stored.version));
             pass.retries.witness_failures = 0;
+            if has_read_queue {
+                return LastCheck::judge(pass, stored, Box::default(), tick);
+            }
             return QueueCheck::begin(pass, stored, None);
         }
         let message = "the operator could not write the object's status, and sends no statement until it can";

@@ -1,4 +1,4 @@
-//! Runs [`last_check`] for the driver, reads the record once more, and writes the dispatch (D-1).
+//! Runs [`last_check`] for the driver, reads the record beside it, and writes the dispatch (D-1).
 
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
@@ -15,7 +15,7 @@ use crate::types::rule::Rule;
 pub(crate) enum LastCheck {
     /// The reads of the check, with the answers so far.
     Tables { stored: StoredRecord, facts: Box<Facts> },
-    /// The check holds, and the record is read once more.
+    /// The check holds, and the answer about the tables came without the record.
     Record { stored: StoredRecord, seen: LastSeen },
 }
 
@@ -24,7 +24,7 @@ impl LastCheck {
         match (self, reply) {
             (Self::Tables { stored, mut facts }, reply) => {
                 if add_reply(pass, &mut facts, reply) {
-                    Self::judge(pass, stored, facts)
+                    Self::judge(pass, stored, facts, tick)
                 } else {
                     Then::halt()
                 }
@@ -37,20 +37,25 @@ impl LastCheck {
     }
 
     /// Asks for the next read, or acts on the result.
-    pub(super) fn judge(pass: &mut Pass, stored: StoredRecord, mut facts: Box<Facts>) -> Then {
+    pub(crate) fn judge(pass: &mut Pass, stored: StoredRecord, mut facts: Box<Facts>, tick: &Tick) -> Then {
         let (examination, mut writers) = (examination(pass, Some(&stored), &facts), Vec::new());
         let seen = stored.record.without_absent();
         let record = seen.as_ref().unwrap_or(&stored.record);
         let result = last_check(&examination, record, pass.set.has_committed(), &mut writers);
         pass.note_writers(writers);
+        let key = pass.intent.key().to_string();
         match result {
-            Ok(seen) => Then::ReadRecord(Stage::LastCheck(Self::Record { stored, seen })),
+            Ok(seen) => match facts.record(key) {
+                Ok(read) => dispatch(pass, stored, seen, read, tick),
+                Err(_) => Then::ReadRecord(Stage::LastCheck(Self::Record { stored, seen })),
+            },
             Err(Objection::Needs(read)) => {
                 // The last writes must be the last thing that is read.
                 facts.creations = None;
                 let extra = ExtraReads {
                     activity: pass.intent.terms.rebuild.is_none(),
                     creations: pass.intent.terms.watches_writes(),
+                    record: Some(key),
                     ..ExtraReads::default()
                 };
                 Stage::LastCheck(Self::Tables { stored, facts }).asks(call_for(read, extra))

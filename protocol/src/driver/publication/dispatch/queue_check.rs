@@ -27,9 +27,7 @@ pub(crate) struct QueueCheck {
 
 impl QueueCheck {
     pub(crate) fn begin(pass: &Pass, stored: StoredRecord, cleanup: Option<Box<Record>>) -> Then {
-        // Epochs start at 1, so no statement has this token.
-        let unused = CorrelationToken::draw(pass.intent.operation, Action::Publish, 0, &Random([0; 32]));
-        Stage::QueueCheck(Self { stored, cleanup }).asks(pass.scan(vec![unused]))
+        Stage::QueueCheck(Self { stored, cleanup }).asks(pass.scan(vec![unused_token(pass)]))
     }
 
     /// A scan costs thousands of Keeper requests, so it is not repeated if this observation has made one.
@@ -52,7 +50,7 @@ impl QueueCheck {
         match (rows, self.cleanup) {
             (Err(failure), _) => queue_unreadable(&self.stored.record, failure).into(),
             (_, Some(next)) => dispatch_cleanup(&self.stored, *next, tick),
-            (_, None) => LastCheck::judge(pass, self.stored, Box::default()),
+            (_, None) => LastCheck::judge(pass, self.stored, Box::default(), tick),
         }
     }
 
@@ -70,6 +68,11 @@ impl QueueCheck {
             _ => Some(Then::Trouble(findings)),
         }
     }
+}
+
+/// Epochs start at 1, so no statement has this token.
+pub(crate) fn unused_token(pass: &Pass) -> CorrelationToken {
+    CorrelationToken::draw(pass.intent.operation, Action::Publish, 0, &Random([0; 32]))
 }
 
 pub(super) fn dispatch_cleanup(stored: &StoredRecord, next: Record, tick: &Tick) -> Then {

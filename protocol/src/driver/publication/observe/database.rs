@@ -33,8 +33,8 @@ pub(crate) fn queue_rows(record: &Record, reply: PortAnswer) -> Option<Result<Ve
 }
 
 /// Corrects an observation by what it read of the database. Returns the findings about recovering replicas.
-pub(super) fn weigh(pass: &mut Pass, record: &Record, evidence: &mut Evidence) -> Vec<Finding> {
-    let Some(answer) = pass.observed.database.take() else { return Vec::new() };
+pub(super) fn weigh(pass: &Pass, record: &Record, evidence: &mut Evidence) -> Vec<Finding> {
+    let Some(answer) = &pass.observed.database else { return Vec::new() };
     let (subject, inventory) = (pass.subject(), &record.payload.inventory);
     for (_, state) in evidence.states.iter_mut().filter(|(server, _)| answer.may_be_recovering(server)) {
         *state = ReplicaState::Unobserved;

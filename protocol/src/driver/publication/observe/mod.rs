@@ -11,6 +11,7 @@ use super::{
     After, BACKOFF_DOUBLINGS_MAX, DISPATCHES_PER_PASS_MAX, End, Ending, Memory, OBSERVATIONS_PER_PASS_MAX,
     POLL_DOUBLINGS_MAX, POLLS_OFTEN_MAX, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick,
 };
+use crate::admission::activity::ActivityAnswer;
 use crate::authority::read::AuthorityRead;
 use crate::driver::publication::admit::{absence, moving};
 use crate::driver::publication::dispatch::partitions::Replacing;
@@ -64,6 +65,7 @@ pub(crate) enum Observing {
         stored: StoredRecord,
         queues: Queues,
     },
+    /// The record is read again, unless a CAS follows.
     Record {
         stored: StoredRecord,
         queues: Queues,
@@ -106,13 +108,17 @@ impl Observing {
                 Err(finding) => finding.into(),
             },
             (Self::Queue { stored }, reply) => Self::queue_read(pass, stored, reply),
-            (Self::Replicas { stored, queues }, PortAnswer::Replicas { replicas, .. }) => {
+            (Self::Replicas { stored, queues }, PortAnswer::Replicas { replicas, activity, .. }) => {
+                if leads_to_a_write(pass, &stored, &queues, &replicas, tick) {
+                    let reads = Reads { queues, replicas, record: AuthorityRead::default(), activity };
+                    return decide(pass, stored, reads, tick);
+                }
                 Then::ReadRecord(Stage::Observing(Self::Record { stored, queues, replicas }))
             }
             (Self::Record { stored, queues, replicas }, PortAnswer::Record(read)) => {
                 match pass.judge(&read, tick).map(|found| found.stored) {
                     Ok(Some(again)) if again == stored => {
-                        decide(pass, stored, queues, &replicas, &read, tick)
+                        decide(pass, stored, Reads { queues, replicas, record: read, activity: None }, tick)
                     }
                     // The answers may be about either version of the record, so they are discarded.
                     Ok(Some(again)) if again.record.operation == stored.record.operation => {
@@ -144,8 +150,34 @@ impl Observing {
 
     fn read_replicas(pass: &Pass, stored: StoredRecord, queues: Queues) -> Then {
         let ask = pass.ask_with_health(stored.record.table_names());
-        Stage::Observing(Self::Replicas { stored, queues }).asks(PortCall::States(ask))
+        let with_activity = Looking::can_begin(&stored.record, &queues);
+        Stage::Observing(Self::Replicas { stored, queues }).asks(PortCall::States { ask, with_activity })
     }
+}
+
+/// The answers of one observation.
+struct Reads {
+    queues: Queues,
+    replicas: ReplicasAnswer,
+    /// Empty if the record was not read again. Only a diagnosis uses it.
+    record: AuthorityRead,
+    activity: Option<ActivityAnswer>,
+}
+
+/// Whether all has gone well, and the next step is a CAS. That proves, later than any read, that the record is unchanged.
+fn leads_to_a_write(
+    pass: &Pass,
+    StoredRecord { record, .. }: &StoredRecord,
+    queues: &Queues,
+    replicas: &ReplicasAnswer,
+    tick: &Tick,
+) -> bool {
+    let mut evidence = strategy::evidence(record, replicas, queues.clone());
+    database::weigh(pass, record, &mut evidence);
+    let decided = strategy::step(record, &evidence, allowance(pass, record, tick), tick.now, &tick.random);
+    matches!(decided.class, Classification::Committed | Classification::Cleanup)
+        && matches!(decided.decision, Decision::Store(_) | Decision::Dispatch(_))
+        && record.extension.repair.is_none()
 }
 
 /// Whether the pass goes on with this record: its own, or the move that it has been working on.
@@ -156,19 +188,14 @@ fn follows(pass: &Pass, StoredRecord { record, .. }: &StoredRecord) -> bool {
 }
 
 /// Acts on a complete observation.
-fn decide(
-    pass: &mut Pass,
-    stored: StoredRecord,
-    queues: Queues,
-    answer: &ReplicasAnswer,
-    read: &AuthorityRead,
-    tick: &Tick,
-) -> Then {
+fn decide(pass: &mut Pass, stored: StoredRecord, reads: Reads, tick: &Tick) -> Then {
+    let Reads { queues, replicas: ref answer, record: ref read, activity } = reads;
     pass.report.evidence = pass.observed.queue_evidence.map(|queue| evidence::digest(&stored, queue, answer));
     let mut evidence = strategy::evidence(&stored.record, answer, queues);
     let mut findings = database::weigh(pass, &stored.record, &mut evidence);
-    let seen_for = pass.memory.seen.map_or(0, |(_, since)| pass.observed.looked_at.saturating_sub(since));
-    let allowance = allowance(pass, &stored.record, seen_for, tick);
+    pass.observed.database = None;
+    let seen_for = seen_for_ms(pass);
+    let allowance = allowance(pass, &stored.record, tick);
     let decided = strategy::step(&stored.record, &evidence, allowance, tick.now, &tick.random);
     // P-6: a replica that began to recover between two queries tears an observation too.
     let may_be_recovering =
@@ -193,7 +220,7 @@ fn decide(
         return Repairing::advance(found, pass, stored, seen_for, tick);
     }
     if Looking::is_due(&stored.record, &decided.decision, &evidence) {
-        return Looking::begin(stored, evidence, allowance);
+        return Looking { stored, evidence, allowance }.begin(pass, activity.as_ref(), tick);
     }
     let end_with = |pass: &Pass, end, pause_ms| {
         let ending = Ending { end, findings, requeue: Requeue::AfterMs(pause_ms) };
@@ -227,8 +254,13 @@ fn decide(
     }
 }
 
-fn allowance(pass: &Pass, record: &Record, seen_for_ms: u64, tick: &Tick) -> Allowance {
-    let today = pass.intent.deadlines;
+/// How long this process had known the record's version when the observation began (D-5).
+fn seen_for_ms(pass: &Pass) -> u64 {
+    pass.memory.seen.map_or(0, |(_, since)| pass.observed.looked_at.saturating_sub(since))
+}
+
+fn allowance(pass: &Pass, record: &Record, tick: &Tick) -> Allowance {
+    let (today, seen_for_ms) = (pass.intent.deadlines, seen_for_ms(pass));
     // A missing entry is the last one's: what was dispatched before it is settled (G-4).
     let sent = record.last_dispatch().map_or(today, |last| today.of_sent(last.timeout_ms));
     // A person's change says nothing about a statement that was sent after it.

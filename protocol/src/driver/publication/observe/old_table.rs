@@ -2,6 +2,7 @@
 //!
 //! A running INSERT shows in no part, so the writes that may still reach that table are waited for first.
 
+use super::Queues;
 use crate::admission::activity::{ActivityAnswer, Drain, Write, Writer, under_way};
 use crate::admission::age::Creations;
 use crate::admission::lost_inserts::{LostInserts, LostInsertsAsk};
@@ -11,6 +12,7 @@ use crate::driver::publication::dispatch::queue_check::QueueCheck;
 use crate::driver::publication::{
     After, End, POLL_DOUBLINGS_MAX, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick,
 };
+use crate::observation::queue::QueueView;
 use crate::observation::unread::read_failures;
 use crate::record::{Record, StoredRecord, Swap};
 use crate::sql::parse::TableName;
@@ -60,9 +62,9 @@ impl EarlierWrites {
 /// The observation whose decision waits for the look.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Looking {
-    stored: StoredRecord,
-    evidence: Evidence,
-    allowance: Allowance,
+    pub(super) stored: StoredRecord,
+    pub(super) evidence: Evidence,
+    pub(super) allowance: Allowance,
 }
 
 impl Looking {
@@ -75,8 +77,22 @@ impl Looking {
         gives_up && record.must_look() && retired_names(evidence).next().is_some()
     }
 
-    pub(super) fn begin(stored: StoredRecord, evidence: Evidence, allowance: Allowance) -> Then {
-        Self { stored, evidence, allowance }.asks(Read::Activity)
+    /// Whether the queue shows that every replica has run the RENAME. A later write cannot reach the old table.
+    pub(super) fn can_begin(record: &Record, queues: &Queues) -> bool {
+        let is_done =
+            |view: &QueueView| matches!(view, QueueView::Terminal { receipt, .. } if receipt.is_success());
+        record.must_look()
+            && record.phase == Phase::RetireDispatching
+            && queues.contains_key(&record.epoch)
+            && queues.values().all(is_done)
+    }
+
+    /// `first_look` was taken beside the replicas, if [`Self::can_begin`] held.
+    pub(super) fn begin(self, pass: &mut Pass, first_look: Option<&ActivityAnswer>, tick: &Tick) -> Then {
+        match first_look {
+            Some(activity) => self.await_writers(pass, activity, tick).unwrap_or_else(Then::from),
+            None => self.asks(Read::Activity),
+        }
     }
 
     fn asks(self, read: Read) -> Then {
