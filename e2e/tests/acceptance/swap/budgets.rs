@@ -20,9 +20,9 @@ pub const CASES: &[Case] = &[
 
 /// The look into the old table takes 8 queries: each replica's running inserts twice, its tables and their last writes (G-7).
 /// A server that has run for less than a minute also flushes and reads its query log.
-const ALONE: Cost = Cost { queries: 59, clauses: 205, calls: 1_650 };
+const ALONE: Cost = Cost { queries: 53, clauses: 195, calls: 1_600 };
 /// The writes and their read-backs, the statements, the counts, the EXISTS and that query log are not shared (B-13).
-const IN_A_CROWD: Cost = Cost { queries: 40, clauses: 100, calls: 800 };
+const IN_A_CROWD: Cost = Cost { queries: 38, clauses: 90, calls: 700 };
 /// Each preflight of its publication also looks for detached parts, and each survey reads the servers' table settings.
 const SMALL_REBUILD: Cost = Cost { queries: 240, clauses: 850, calls: 5_700 };
 

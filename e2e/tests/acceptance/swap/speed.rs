@@ -29,7 +29,7 @@ pub const CASES: &[Case] = &[
 const CLAUSES_MAX: usize = 73;
 const KEEPER_REQUESTS_MAX: u64 = 4_000;
 /// Two of them read the query log of a server that has run for less than a minute (G-7).
-const ROUND_TRIPS_MAX: usize = 37;
+const ROUND_TRIPS_MAX: usize = 35;
 /// A busy machine answers a statement late, and once a minute each server walks its whole queue to delete old entries. Neither
 /// is a cost of the publication, so another one is measured.
 const ATTEMPTS: usize = 3;
