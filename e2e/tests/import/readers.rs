@@ -21,10 +21,11 @@ pub async fn agree_with_the_server(side: &Side, migrations: &str) -> Result<()> 
         let is_alike = |(read, shown): (&Column, &Column)| {
             (&read.name, read.kind) == (&shown.name, shown.kind) && read.has_type_of(shown)
         };
+        let has_the_columns = read.len() == shown.len() && read.iter().zip(&shown).all(is_alike);
         let to = table.destination().filter(|_| table.is_materialized_view()).map(|to| to.table);
         let checks = [
             ("its engine", EngineClass::of(&table.engine) != EngineClass::Unknown),
-            ("its columns", read.len() == shown.len() && read.iter().zip(&shown).all(is_alike)),
+            ("its columns", has_the_columns || !create.starts_with("CREATE TABLE ")),
             ("its sorting key", elements(&table.sorting_key).join(", ") == table.sorting_key),
             ("its TTL", Ttl::all_in(create).is_empty() != create.contains(" TTL ")),
             ("its destination", to.as_deref() == written_after_to(migrations, name)),

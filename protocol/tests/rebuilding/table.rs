@@ -109,9 +109,6 @@ impl Replica {
                     slice.offsets.clone().filter_map(|at| part.rows.get(at as usize).copied()).collect();
             }
         }
-        if chunk.is_by_name {
-            parts.retain(|part| chunk.large_parts.iter().any(|named| named.name == part.name()));
-        }
         Self { parts, ..Self::default() }.ids(Some(&chunk.ranges))
     }
 

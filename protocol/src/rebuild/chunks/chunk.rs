@@ -260,6 +260,29 @@ mod tests {
     use super::*;
     use crate::observation::parts::PartFacts;
 
+    // proves: Y-5
+    #[test]
+    fn a_chunk_of_named_parts_does_not_outlast_their_merge() {
+        let parts = |blocks: &[(u64, u64)]| {
+            let mut parts = Parts::default();
+            for &(min_block, max_block) in blocks {
+                let (name, partition) = (format!("a_{min_block}_{max_block}"), "a".to_owned());
+                parts.add(
+                    PartFacts { name, partition, min_block, max_block, rows: 1, ..PartFacts::default() },
+                    0,
+                );
+            }
+            parts
+        };
+        let (before, merged) = (parts(&[(0, 0), (1, 1)]), parts(&[(0, 1)]));
+        let mut chunk = Chunk { ranges: [("a".to_owned(), 0..2)].into(), ..Chunk::default() };
+        chunk.large_parts = chunk.parts(&before).cloned().collect();
+        assert!(chunk.is_intact(&merged, Unit::Block));
+        chunk.is_by_name = true;
+        assert!(chunk.is_intact(&parts(&[(0, 0), (1, 1), (2, 2)]), Unit::Block));
+        assert!(!chunk.is_intact(&merged, Unit::Block));
+    }
+
     // proves: Y-2
     #[test]
     fn a_large_part_is_copied_although_an_earlier_partition_always_has_new_rows() {
