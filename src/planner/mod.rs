@@ -86,8 +86,8 @@ impl Answer {
         }
         let verdict = Verdict::worst(&all.iter().map(|one| one.verdict).collect::<Vec<_>>());
         let each: String = all.iter().map(|one| format!("{}\n", one.text)).collect();
-        let text =
-            format!("{each}All {} objects: {verdict:?} (exit code {})\n", all.len(), verdict.exit_code());
+        let (worst, code) = (all.iter().filter(|one| one.verdict == verdict).count(), verdict.exit_code());
+        let text = format!("{each}{worst} of {} objects: {verdict:?} (exit code {code})\n", all.len());
         Self::new(verdict, &Several { verdict, plans: all.into_iter().map(|one| one.report).collect() }, text)
     }
 }
