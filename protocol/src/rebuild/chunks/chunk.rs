@@ -34,7 +34,7 @@ pub struct Chunk {
     pub expired_seconds: Option<u64>,
     /// No row of the chunk matches `spec.where`, so it counts as empty in estimates of time and disk space (Y-18).
     pub is_excluded: bool,
-    /// These large parts have rows of the chunk. They change no result, but a server selects rows faster by a part's name.
+    /// These large parts have rows of the chunk. A server selects rows faster by a part's name.
     pub large_parts: Vec<Part>,
     /// The chunk is exactly `large_parts`, and is selected by their names alone. It misses a part that merges meanwhile (Y-5).
     pub is_by_name: bool,
