@@ -29,7 +29,7 @@ pub(crate) mod replication_queue;
 pub(crate) mod survey;
 
 use super::ddl::evidence::database_log;
-use super::rows::{CountRow, ExistsRow, LookRow, NameRow};
+use super::rows::{CatalogRow, CountRow, ExistsRow, LookRow, NameRow};
 use super::sql;
 use super::transport::Endpoint;
 use super::transport::connection::Connection;
@@ -187,10 +187,8 @@ impl ReplicaCatalog {
     ) -> Result<Vec<CountRow>, ReadFailure> {
         let Some(name) = &ask.count_of else { return Ok(Vec::new()) };
         // After a lightweight DELETE, count() reads the whole table. A rebuild's pause cannot wait for that.
-        let mut tables = looks.iter().flat_map(|look| &look.tables);
-        let is_rebuilt = tables.any(|(_, table, _, _, engine_full, ..)| {
-            table == name && engine_full.contains(&Mark::Hold.text())
-        });
+        let mut tables = looks.iter().flat_map(|look| &look.tables).cloned().map(CatalogRow::from);
+        let is_rebuilt = tables.any(|it| it.name == *name && it.engine_full.contains(&Mark::Hold.text()));
         let count = if is_rebuilt { sql::count_of_stored_rows } else { sql::count };
         match from.rows(&self.connection, &count(&ask.database, name)).await {
             // Somebody does not have the table: the identities say who.

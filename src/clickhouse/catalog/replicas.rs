@@ -54,8 +54,8 @@ pub(super) async fn look(
         Some(name) => {
             let rows: Vec<(<ReplicationRow as Held>::Columns, <HealthRow as Held>::Columns)> =
                 stack.rows()?;
-            let health =
-                rows.iter().filter(|((_, _, table, ..), _)| table == name).map(|row| row.1.clone()).collect();
+            let own = rows.iter().filter(|(of, _)| ReplicationRow::from(of.clone()).table == name);
+            let health = own.map(|(_, health)| health.clone()).collect();
             (rows.into_iter().map(|row| row.0).collect(), health)
         }
     };
