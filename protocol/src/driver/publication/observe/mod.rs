@@ -24,9 +24,10 @@ use crate::observation::queue::{QueueDoubt, QueueView};
 use crate::observation::replicas::ReplicasAnswer;
 use crate::record::{Record, StoredRecord};
 use crate::strategy;
-use crate::strategy::decision::{Allowance, Decision};
+use crate::strategy::decision::{Allowance, Decision, Evidence, Step};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::canonical::Digest;
+use crate::types::finding::Finding;
 use crate::types::limits::{STALLED_REOBSERVE_MS, UNOBSERVED_GRACE_MS};
 use crate::types::phase::Phase;
 use crate::verdict::evidence;
@@ -109,16 +110,18 @@ impl Observing {
             },
             (Self::Queue { stored }, reply) => Self::queue_read(pass, stored, reply),
             (Self::Replicas { stored, queues }, PortAnswer::Replicas { replicas, activity, .. }) => {
-                if leads_to_a_write(pass, &stored, &queues, &replicas, tick) {
-                    let reads = Reads { queues, replicas, record: AuthorityRead::default(), activity };
-                    return decide(pass, stored, reads, tick);
+                let judgement = Judgement::of(pass, &stored.record, queues.clone(), &replicas, tick);
+                if judgement.leads_to_a_write(&stored.record) {
+                    let reads = Reads { replicas, record: AuthorityRead::default(), activity };
+                    return act(pass, stored, judgement, reads, tick);
                 }
                 Then::ReadRecord(Stage::Observing(Self::Record { stored, queues, replicas }))
             }
             (Self::Record { stored, queues, replicas }, PortAnswer::Record(read)) => {
                 match pass.judge(&read, tick).map(|found| found.stored) {
                     Ok(Some(again)) if again == stored => {
-                        decide(pass, stored, Reads { queues, replicas, record: read, activity: None }, tick)
+                        let judgement = Judgement::of(pass, &stored.record, queues, &replicas, tick);
+                        act(pass, stored, judgement, Reads { replicas, record: read, activity: None }, tick)
                     }
                     // The answers may be about either version of the record, so they are discarded.
                     Ok(Some(again)) if again.record.operation == stored.record.operation => {
@@ -157,27 +160,36 @@ impl Observing {
 
 /// The answers of one observation.
 struct Reads {
-    queues: Queues,
     replicas: ReplicasAnswer,
     /// Empty if the record was not read again. Only a diagnosis uses it.
     record: AuthorityRead,
     activity: Option<ActivityAnswer>,
 }
 
-/// Whether all has gone well, and the next step is a CAS. That proves, later than any read, that the record is unchanged.
-fn leads_to_a_write(
-    pass: &Pass,
-    StoredRecord { record, .. }: &StoredRecord,
-    queues: &Queues,
-    replicas: &ReplicasAnswer,
-    tick: &Tick,
-) -> bool {
-    let mut evidence = strategy::evidence(record, replicas, queues.clone());
-    database::weigh(pass, record, &mut evidence);
-    let decided = strategy::step(record, &evidence, allowance(pass, record, tick), tick.now, &tick.random);
-    matches!(decided.class, Classification::Committed | Classification::Cleanup)
-        && matches!(decided.decision, Decision::Store(_) | Decision::Dispatch(_))
-        && record.extension.repair.is_none()
+/// What the strategy makes of one observation.
+struct Judgement {
+    evidence: Evidence,
+    /// One for each replica of a `Replicated` database that is recovering (P-6).
+    findings: Vec<Finding>,
+    allowance: Allowance,
+    decided: Step,
+}
+
+impl Judgement {
+    fn of(pass: &Pass, record: &Record, queues: Queues, replicas: &ReplicasAnswer, tick: &Tick) -> Self {
+        let mut evidence = strategy::evidence(record, replicas, queues);
+        let findings = database::weigh(pass, record, &mut evidence);
+        let allowance = allowance(pass, record, tick);
+        let decided = strategy::step(record, &evidence, allowance, tick.now, &tick.random);
+        Self { evidence, findings, allowance, decided }
+    }
+
+    /// Whether all has gone well, and the next step is a CAS. That proves, later than any read, that the record is unchanged.
+    fn leads_to_a_write(&self, record: &Record) -> bool {
+        matches!(self.decided.class, Classification::Committed | Classification::Cleanup)
+            && matches!(self.decided.decision, Decision::Store(_) | Decision::Dispatch(_))
+            && record.extension.repair.is_none()
+    }
 }
 
 /// Whether the pass goes on with this record: its own, or the move that it has been working on.
@@ -188,15 +200,12 @@ fn follows(pass: &Pass, StoredRecord { record, .. }: &StoredRecord) -> bool {
 }
 
 /// Acts on a complete observation.
-fn decide(pass: &mut Pass, stored: StoredRecord, reads: Reads, tick: &Tick) -> Then {
-    let Reads { queues, replicas: ref answer, record: ref read, activity } = reads;
+fn act(pass: &mut Pass, stored: StoredRecord, judgement: Judgement, reads: Reads, tick: &Tick) -> Then {
+    let Judgement { evidence, mut findings, allowance, decided } = judgement;
+    let Reads { replicas: ref answer, record: ref read, activity } = reads;
     pass.report.evidence = pass.observed.queue_evidence.map(|queue| evidence::digest(&stored, queue, answer));
-    let mut evidence = strategy::evidence(&stored.record, answer, queues);
-    let mut findings = database::weigh(pass, &stored.record, &mut evidence);
     pass.observed.database = None;
     let seen_for = seen_for_ms(pass);
-    let allowance = allowance(pass, &stored.record, tick);
-    let decided = strategy::step(&stored.record, &evidence, allowance, tick.now, &tick.random);
     // P-6: a replica that began to recover between two queries tears an observation too.
     let may_be_recovering =
         decided.decision == Decision::FailClosed && stored.record.extension.database.is_some();
