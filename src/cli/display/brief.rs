@@ -32,6 +32,7 @@ pub(in crate::cli) struct Brief<K> {
     evolved: bool,
     /// It had succeeded before this run, so another table may be live by now.
     is_repeat: bool,
+    /// When the command began, which may have loaded the candidate since.
     begun: Instant,
     logged: Instant,
     /// The code or cause of the present wait.
@@ -43,9 +44,14 @@ pub(in crate::cli) struct Brief<K> {
 }
 
 impl<K: Followed> Brief<K> {
-    pub(in crate::cli) fn new(object: &K, counted: Option<ChangeStatus>, evolved: bool) -> Self {
-        let begun = Instant::now();
-        let (wait, explain_at, explained) = (None, Some(begun + UNSEEN_AFTER), String::new());
+    pub(in crate::cli) fn new(
+        object: &K,
+        begun: Instant,
+        counted: Option<ChangeStatus>,
+        evolved: bool,
+    ) -> Self {
+        let now = Instant::now();
+        let (wait, explain_at, explained) = (None, Some(now + UNSEEN_AFTER), String::new());
         let is_repeat = object.shown().whole().is_final();
         Self {
             object: object.clone(),
@@ -53,7 +59,7 @@ impl<K: Followed> Brief<K> {
             evolved,
             is_repeat,
             begun,
-            logged: begun,
+            logged: now,
             wait,
             explain_at,
             explained,
@@ -67,8 +73,8 @@ impl<K: Followed> Brief<K> {
         let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
         let mut out: String =
             tables.iter().map(|table| table_summary(table, self.counted.as_ref(), self.is_repeat)).collect();
-        let took = whole.started.as_ref().zip(whole.completed.as_ref());
-        let took = took.map(|(from, to)| format!(" in {} s", to.0.duration_since(from.0).as_secs().max(1)));
+        let took =
+            (!self.is_repeat).then(|| format!(" in {:.0} s", self.begun.elapsed().as_secs_f64().max(1.0)));
         out += &format!("Succeeded{}.\n{}", took.unwrap_or_default(), warning_part(whole));
         out.extend(how_to_undo(object, self.evolved));
         out + &format!("Details:     publication-operator status {name} -n {namespace}\n")

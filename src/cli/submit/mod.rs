@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use std::marker::PhantomData;
 use std::ops::Deref;
 use std::sync::OnceLock;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// For `after_help`.
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded, 1 Failed or refused, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked.";
@@ -46,6 +46,7 @@ pub(super) struct Submission<'a, K = ClusterPublication> {
     /// As it was asked for. The command completes a copy of it.
     pub(super) spec: Spec,
     digest: String,
+    begun: Instant,
     /// The rows before and after, if this run loaded the candidate.
     pub(super) counted: OnceLock<ChangeStatus>,
     /// Whether this run changes the columns, so that its rollback needs `--evolve` too.
@@ -85,6 +86,7 @@ impl<'a, K: Followed> Submission<'a, K> {
             name,
             spec,
             digest,
+            begun: Instant::now(),
             counted: OnceLock::new(),
             evolved: OnceLock::new(),
             blocked: OnceLock::new(),
@@ -156,7 +158,7 @@ impl<'a, K: Followed> Submission<'a, K> {
         let Options { output, verbose, .. } = *self.options;
         let (is_brief, evolved) = (output == Format::Table && !verbose, self.evolved.get() == Some(&true));
         let mut viewer: Box<dyn Viewer<K>> = match is_brief {
-            true => Box::new(Brief::new(object, self.counted.get().cloned(), evolved)),
+            true => Box::new(Brief::new(object, self.begun, self.counted.get().cloned(), evolved)),
             false => Box::new(Watch::new(output, true)),
         };
         let missing = || Failure::from(format!("{} was deleted", self.shown()));
