@@ -60,6 +60,15 @@ fn several_objects_have_a_plan_each_and_the_worst_verdict() {
 }
 
 #[test]
+fn the_last_line_counts_the_objects_with_the_worst_verdict() {
+    let work = tempfile::tempdir().unwrap();
+    let (file, misspelt) = (work.path().join("manifest"), ORDERS.replace("database:", "databse:"));
+    std::fs::write(&file, format!("{misspelt}---\n{ORDERS}---\n{misspelt}")).unwrap();
+    let (code, said) = run(&["plan", "-f", file.to_str().unwrap()]);
+    assert_eq!((code, said.lines().last()), (Some(1), Some("2 of 3 objects: Blocked (exit code 1)")));
+}
+
+#[test]
 fn names_that_the_api_server_refuses_are_refused() {
     for sample in [ORDERS, SET, PLACEMENT] {
         let long = "a".repeat(254);
