@@ -10,6 +10,7 @@ use crate::driver::ports::Catalog;
 use crate::observation::inventory::Inventory;
 use crate::observation::parts::{Ends, Parts};
 use crate::observation::rebuild::{Both, Server, Table, TableSnapshot};
+use crate::observation::replicas::ReplicasAsk;
 use crate::rebuild::chunks::chunk::committed;
 use crate::rebuild::chunks::sources::{Source, design, prefix_of};
 use crate::rebuild::chunks::unit::Unit;
@@ -94,7 +95,8 @@ pub(super) fn changed(rule: Rule, what: &str) -> Stop {
 
 /// Reads which shard each server belongs to. The publication's admission judges `internal_replication`.
 pub(super) async fn replicas(port: &impl Tables, names: &Names) -> Result<Inventory, Finding> {
-    inventory(&names.cluster, true, &port.catalog().replicas(&admission_ask(names)).await)
+    let ask = ReplicasAsk { health_of: None, count_of: None, ..admission_ask(names) };
+    inventory(&names.cluster, true, &port.catalog().replicas(&ask).await)
 }
 
 /// Gives each server's shard, and the rows that the snapshot shows of its target (Y-21).
