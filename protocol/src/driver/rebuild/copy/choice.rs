@@ -15,6 +15,8 @@ use crate::types::risk::Risk;
 const LONG_EXPIRED_SECONDS: u64 = 2 * 86_400;
 /// A statement names at most this many parts.
 const NAMED_PARTS_MAX: usize = 256;
+/// Selecting so many rows by their parts' names saves more than a further round costs.
+const ROWS_WORTH_A_ROUND: u64 = 1 << 22;
 
 /// Returns the next chunk of each replica group, or `None` for a group that has copied all blocks below its entry in `goals`.
 pub(super) fn next_chunks(
@@ -31,7 +33,9 @@ pub(super) fn next_chunks(
         let usual =
             Chunk::next(group, &copier.source, &goals[at], method.unit, limit(round, method.is_ordered()));
         let usual = usual.filter(|_| !is_slicing || group.sliced.is_some())?;
-        let chunk = without_a_sort(round, at, &goals[at], &usual).unwrap_or(usual);
+        let chunk = without_a_sort(round, at, &goals[at], &usual)
+            .or_else(|| without_small_parts(round, at, &usual))
+            .unwrap_or(usual);
         let large_rows = run.request.threshold(LARGE_ROWS);
         Some(Chunk {
             large_parts: chunk
@@ -73,15 +77,33 @@ pub(super) async fn confirmed_chunks(
             round.shortcuts.unmerged.extend(chunk.ranges.keys().cloned());
             return Err(Stop::Later(0, None));
         }
-        // A condition on blocks costs about as much as a usual view. A pause cannot afford to lose a chunk to a merge.
-        chunk.is_by_name = method.feed().is_some()
-            && method.unit != Unit::Partition
-            && round.run.record.paused_ms.is_none()
-            && !round.shortcuts.has_lost_a_named_part
-            && !chunk.large_parts.is_empty()
-            && chunk.names_all_parts(&copier.source);
+        chunk.is_by_name =
+            prefers_names(round) && !chunk.large_parts.is_empty() && chunk.names_all_parts(&copier.source);
     }
     Ok(chunks)
+}
+
+/// A condition on blocks costs about as much as a usual view. A pause cannot afford to lose a chunk to a merge.
+fn prefers_names(round: &Round<'_, '_, impl Statements>) -> bool {
+    round.method.feed().is_some()
+        && round.method.unit != Unit::Partition
+        && round.run.record.paused_ms.is_none()
+        && !round.shortcuts.has_lost_a_named_part
+}
+
+/// Ends each partition of the chunk before its first small part, such as a live writer's, so that the rest can be selected by name.
+fn without_small_parts(round: &Round<'_, '_, impl Statements>, at: usize, whole: &Chunk) -> Option<Chunk> {
+    if !prefers_names(round) || round.method.unit != Unit::Block || whole.slice.is_some() {
+        return None;
+    }
+    let (request, source) = (round.run.request, &round.copiers[at].source);
+    let ranges = whole.ranges.iter().filter_map(|(id, range)| {
+        let large = source.within(id, range).iter().take_while(|it| it.rows >= request.threshold(LARGE_ROWS));
+        Some((id.clone(), range.start..range.end.min(large.last()?.max_block + 1)))
+    });
+    let chunk = Chunk { ranges: ranges.collect(), ..Chunk::default() };
+    (chunk.new_rows(&round.run.record.groups[at], source) >= request.threshold(ROWS_WORTH_A_ROUND))
+        .then_some(chunk)
 }
 
 async fn finds(
