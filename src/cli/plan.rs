@@ -9,13 +9,16 @@ use super::output::{Format, note, tell};
 use super::remote_plan;
 use super::shared::SharedOptions;
 use crate::api::PlanMode;
-use crate::planner::{Answer, Look, answer, placement};
+use crate::planner::{Answer, Look, PLANS_AT_ONCE, answer, placement};
 use clap::{Args as ClapArgs, ValueHint};
+use futures::{StreamExt, TryStreamExt, stream};
 use kube::Client;
 use report::Verdict;
 use serde_json::Value;
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use tokio::sync::Mutex;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
@@ -56,31 +59,49 @@ async fn each(args: &Args, file: &str, documents: &[Value]) -> Result<Vec<Answer
     let usual = stated(args.namespace.as_ref()).or(config.as_ref().ok().map(|c| c.default_namespace.clone()));
     let client = config.and_then(|config| Ok(Client::try_from(config)?)).map_err(|why| why.to_string());
     let mode = if args.skip_checks { PlanMode::SkipChecks } else { PlanMode::Full };
-    let look = Look { client: client.as_ref().map_err(String::as_str), operator: None, mode };
-    let (mut answers, mut operator_answers) = (Vec::new(), true);
-    for document in documents {
+    let scan_turn = &Mutex::new(());
+    let look = Look { client: client.as_ref().map_err(String::as_str), operator: None, mode, scan_turn };
+    let operator_answers = Cell::new(true);
+    let plans = documents.iter().map(|document| {
         let own = document["metadata"]["namespace"].as_str().map(str::to_owned);
-        let namespace = stated(own.as_ref()).or(usual.clone());
-        if document["kind"] == placement::KIND {
-            answers.push(placement::answer(look.client, document, namespace).await?);
-            continue;
-        }
-        let mut found = answer(look, file, document, namespace.clone()).await;
-        if let (Verdict::Unknown, Ok(client), Some(namespace)) = (found.verdict, look.client, &namespace)
-            && operator_answers
-            && remote_plan::is_denied(client, namespace, document).await
-        {
-            match remote_plan::ask(client, namespace, document, mode).await {
-                Ok(answer) => found = answer,
-                Err(why) => {
-                    note(&format!("The operator did not make the plan for you: {why}."));
-                    operator_answers = false;
-                }
-            }
-        }
-        answers.push(found);
+        one(look, file, document, stated(own.as_ref()).or(usual.clone()), &operator_answers)
+    });
+    stream::iter(plans).buffered(PLANS_AT_ONCE).try_collect().await
+}
+
+/// Asks the operator for a plan that the caller may not make, until the operator has once failed to answer.
+async fn one(
+    look: Look<'_>,
+    file: &str,
+    document: &Value,
+    namespace: Option<String>,
+    operator_answers: &Cell<bool>,
+) -> Result<Answer, Failure> {
+    if document["kind"] == placement::KIND {
+        return Ok(placement::answer(look.client, document, namespace).await?);
     }
-    Ok(answers)
+    let found = answer(look, file, document, namespace.clone()).await;
+    let (Verdict::Unknown, Ok(client), Some(namespace)) = (found.verdict, look.client, &namespace) else {
+        return Ok(found);
+    };
+    let scans = look.mode == PlanMode::Full && has_scans(&document["spec"]);
+    let _turn = if scans { Some(look.scan_turn.lock().await) } else { None };
+    if !operator_answers.get() || !remote_plan::is_denied(client, namespace, document).await {
+        return Ok(found);
+    }
+    Ok(remote_plan::ask(client, namespace, document, look.mode).await.unwrap_or_else(|why| {
+        if operator_answers.replace(false) {
+            note(&format!("The operator did not make the plan for you: {why}."));
+        }
+        found
+    }))
+}
+
+/// Whether this spec, or one of its tables, has checks or references.
+fn has_scans(spec: &Value) -> bool {
+    !spec["checks"].is_null()
+        || !spec["references"].is_null()
+        || spec["tables"].as_array().into_iter().flatten().any(has_scans)
 }
 
 fn shown(path: &Path) -> String {

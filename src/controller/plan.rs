@@ -12,7 +12,7 @@ use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
 
 /// Whoever asked has read the answer by then, or has gone.
@@ -39,8 +39,8 @@ async fn answer_or_delete(plan: &PublicationPlan, shared: &Shared) -> kube::Resu
     // It tells whoever waits that an operator is there.
     let begun = PublicationPlanStatus { start_time: Some(kube_now()), ..PublicationPlanStatus::default() };
     write_status(client, plan, &begun, None).await?;
-    let look =
-        Look { client: Ok(client), operator: Some(&shared.scope), mode: plan.spec.mode.unwrap_or_default() };
+    let (mode, scan_turn) = (plan.spec.mode.unwrap_or_default(), &Mutex::new(()));
+    let look = Look { client: Ok(client), operator: Some(&shared.scope), mode, scan_turn };
     let (verdict, report, text) = match Box::pin(bounded(look, plan)).await {
         Ok((verdict, report, text)) => (verdict, Some(report), text),
         Err(why) => (Verdict::Unknown, None, why.to_owned()),

@@ -12,11 +12,13 @@ use publication_protocol::types::cause::FindingCause;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::rule::Rule;
+use tokio::sync::Mutex;
 
 /// Runs the queries that the audit asks for.
-pub(super) async fn measure(runner: &Runner, audit: &Audit) -> Measured {
+pub(super) async fn measure(runner: &Runner, audit: &Audit, scan_turn: &Mutex<()>) -> Measured {
     let mut measured = Measured::new(audit.binding());
     for job in &audit.jobs {
+        let _turn = scan_turn.lock().await;
         measured.by_check.insert(job.name.clone(), runner.measure(job).await);
     }
     measured

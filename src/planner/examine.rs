@@ -20,6 +20,7 @@ use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::phase::Phase;
 use publication_protocol::types::rule::Rule;
 use std::sync::Arc;
+use tokio::sync::Mutex;
 
 /// One publication, and what has been read for it.
 pub(super) struct Examiner {
@@ -54,14 +55,14 @@ impl Examiner {
     }
 
     /// Adds every finding to `seen`, and the results of the checks.
-    pub(super) async fn examine(mut self, seen: &mut Seen) {
+    pub(super) async fn examine(mut self, seen: &mut Seen, scan_turn: &Mutex<()>) {
         let skips = self.mode == PlanMode::SkipChecks && self.intent.terms.checks.apply();
         if skips {
             self.intent.terms.checks = CheckTerms::default();
         }
         let mut found = self.read_all().await;
         if let (Some(audit), PlanMode::Full) = (&found.examined.audit, self.mode) {
-            self.intent.terms.checks.measured = Some(checks::measure(&self.runner, audit).await);
+            self.intent.terms.checks.measured = Some(checks::measure(&self.runner, audit, scan_turn).await);
             self.facts.forget_contents();
             found = self.read_all().await;
         }

@@ -25,6 +25,7 @@ use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::identity::{Random, RootId};
 use publication_protocol::types::rule::Rule;
 use std::sync::Arc;
+use tokio::sync::Mutex;
 
 /// Who looks, and how far.
 #[derive(Clone, Copy)]
@@ -33,6 +34,8 @@ pub(crate) struct Look<'a> {
     /// The client is the operator's, which works in these namespaces. The author may see only what `spec.access` opens.
     pub(crate) operator: Option<&'a Scope>,
     pub(crate) mode: PlanMode,
+    /// Plans that are made side by side run their checks in turn, because each check may take much of a server's memory.
+    pub(crate) scan_turn: &'a Mutex<()>,
 }
 
 /// Reads everything about an object; a finding ends only what depends on it.
@@ -82,7 +85,7 @@ pub(super) async fn gather(
     if let Some(examiner) =
         examiner((client, look), &object, cluster, terms, !set.is_empty(), &mut seen).await
     {
-        examiner.examine(&mut seen).await;
+        examiner.examine(&mut seen, look.scan_turn).await;
     }
     seen
 }
@@ -203,7 +206,7 @@ async fn examiner(
         let own = finding.severity == Severity::Wait || finding.code == ErrorCode::ReferenceDenied;
         seen.notes.push(Note::of(&finding, own));
     };
-    let connection = Arc::new(connection.map_err(unread).ok()?);
+    let connection = Arc::new(connection.map_err(unread).ok()?.for_a_pass());
     let root = root(&cluster).map_err(|finding| seen.notes.push(Note::of(&finding, false))).ok();
     let intent = intent(client, object, (&cluster, root), seen).await;
     let intent = intent.map_err(|finding| seen.notes.push(Note::of(&finding, false))).ok()?;

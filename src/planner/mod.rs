@@ -30,6 +30,8 @@ use std::time::Duration;
 
 /// Findings before a load go into a scheduler's log, each on its line.
 const UNWRAPPED: usize = 8_000;
+/// So many objects of a file, or tables of a set, are planned side by side. They then share their reads (B-13).
+pub(crate) const PLANS_AT_ONCE: usize = 16;
 
 /// The plan of one object, for programs and for people.
 pub(crate) struct Answer {

@@ -3,11 +3,12 @@
 use super::gather::Look;
 use super::report::{Report, Verdict};
 use super::screen::{closing, table};
-use super::{Answer, manifest, planned};
+use super::{Answer, PLANS_AT_ONCE, manifest, planned};
 use crate::api::{self, PublicationSet};
 use crate::cluster_access;
 use crate::environment::kube_now;
 use crate::presentation::note::Note;
+use futures::{StreamExt, stream};
 use kube::{Api, ResourceExt};
 use publication_protocol::types::finding::Finding;
 use serde::Serialize;
@@ -85,12 +86,11 @@ async fn report(look: Look<'_>, mut set: PublicationSet) -> SetReport {
             set.status = None;
         }
     }
-    let mut tables = Vec::new();
     let all = set.tables();
-    for table in &all {
-        let mut plan = planned(look, table, &all).await;
+    let plans = Vec::from_iter(all.iter().map(|table| Box::pin(planned(look, table, &all))));
+    let mut tables: Vec<Report> = stream::iter(plans).buffered(PLANS_AT_ONCE).collect().await;
+    for plan in &mut tables {
         plan.operation.take_if(|_| !identified);
-        tables.push(plan);
     }
     let mut verdicts: Vec<Verdict> = tables.iter().map(|table| table.verdict).collect();
     verdicts.extend(findings.first().map(|_| Verdict::Unknown));
