@@ -65,9 +65,17 @@ spec:
                   description: |-
                     `StaleViews`: the materialized views that read the target are not run for the published rows, so their tables no longer agree with it.
                     `OverlappingLoads`: another publication or a rollback has replaced the target since the candidate was created, and the candidate may lack its rows.
+                    `LostHistory`: a rollup that follows has totals which its sources no longer give, among the rows that are computed again.
+                    `RecomputedValues`: it has other values there than its views give.
+                    `OtherBatches`: the results of a view depend on how the rows were split into inserts.
+                    `Deduplication`: the order of the inserts decides which row a rollup keeps.
                   enum:
                   - StaleViews
                   - OverlappingLoads
+                  - LostHistory
+                  - RecomputedValues
+                  - OtherBatches
+                  - Deduplication
                   type: string
                 maxItems: 8
                 type: array
@@ -868,6 +876,41 @@ spec:
                   - uuid
                   type: object
                 maxItems: 4
+                type: array
+              rollups:
+                description: The tables that materialized views fill from the published one, and that the operator replaces with it. Each comes after those that feed it.
+                items:
+                  description: A table that materialized views fill from a published one.
+                  properties:
+                    candidate:
+                      description: The table that the operator fills for it.
+                      maxLength: 256
+                      type: string
+                    content:
+                      description: 'Where its new rows come from: `Computed` by its views, `Restored` by a rollback, or `Unchanged` if no row changes. Absent until that is known.'
+                      maxLength: 64
+                      type: string
+                    database:
+                      description: Database of the rollup.
+                      maxLength: 256
+                      type: string
+                    partitionCount:
+                      description: How many partitions are replaced. Absent if the whole table is.
+                      format: int64
+                      type: integer
+                    rows:
+                      description: The rows of the new table or partitions, over all shards. They include the rows that were only copied.
+                      format: int64
+                      type: integer
+                    table:
+                      description: Name of the rollup.
+                      maxLength: 256
+                      type: string
+                  required:
+                  - database
+                  - table
+                  type: object
+                maxItems: 32
                 type: array
               startTime:
                 description: When the operator first saw the object.

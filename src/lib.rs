@@ -1,5 +1,7 @@
 //! The operator as a library: the binary, the tests and the demo share it.
 #![warn(unreachable_pub)]
+// The future of a reconcile nests more types than the default allows.
+#![recursion_limit = "256"]
 
 pub mod api;
 mod author;

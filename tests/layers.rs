@@ -117,7 +117,7 @@ fn protocol_folders_import_only_earlier_ones() {
 #[test]
 fn drivers_import_only_earlier_ones() {
     let order = "ports intent diagnose drift due recreated cas moves Memory Requeue memory record_read standing loss examination verdict \
-                 placement Conclusion Driver End Gate Held SetConflicts ObjectState PortAnswer PortCall Progress Report Retries RetryStatus \
+                 placement Conclusion Driver End Following Gate Held SetConflicts ObjectState PortAnswer PortCall Progress Report Retries RetryStatus \
                  SetStage Tick Tracker troubled unwritten publication publisher set one_pass upkeep prune repair bootstrap rebuild";
     assert_order("protocol/src/driver", "crate::driver::", &Vec::from_iter(order.split(' ')));
 }
@@ -125,7 +125,7 @@ fn drivers_import_only_earlier_ones() {
 #[test]
 fn files_of_the_rebuild_import_only_earlier_ones() {
     let order = "progress view port stop request journal run failure reader settings pair copier query_log dictionaries tiers survey \
-                 drain copy compare rehearsal fate repeat creation start audit restoring opening lift closing pause steps";
+                 drain copy compare rehearsal fate repeat creation start audit restoring opening lift closing pause steps rollups";
     assert_order(
         "protocol/src/driver/rebuild",
         "crate::driver::rebuild::",
@@ -135,7 +135,7 @@ fn files_of_the_rebuild_import_only_earlier_ones() {
 
 #[test]
 fn decisions_of_the_rebuild_import_only_earlier_ones() {
-    let order = "risk table candidate writers chunks comparison method changes space variants";
+    let order = "risk table candidate writers chunks comparison method changes space variants rollup";
     assert_order("protocol/src/rebuild", "crate::rebuild::", &Vec::from_iter(order.split(' ')));
     for (folder, order) in [
         ("table", "block_numbers query expression aggregates side narrow_sum"),
@@ -150,7 +150,7 @@ fn decisions_of_the_rebuild_import_only_earlier_ones() {
 
 #[test]
 fn sql_of_the_rebuild_imports_only_earlier_files() {
-    let order = "pieces filter expiry blocks hashes shards ranges source sums merged keys lookup history copies storage logged past rows questions";
+    let order = "pieces filter expiry blocks hashes shards ranges source sums merged keys lookup history copies storage logged past rows questions rollup";
     assert_order(
         "src/clickhouse/sql/rebuild",
         "crate::clickhouse::sql::rebuild::",

@@ -186,6 +186,7 @@ SUITES = {
         [
             [*sized("SEEDS"), *sized("POINTS"), *MODEL, "--test", "simulation", "--", "--nocapture"],
             [*sized("SEEDS"), *PROTOCOL, "--test=rules", "seeded_writers"],
+            ["env", "SEEDS=100", *PROTOCOL, "--test=rules", "two_operators_that_crash"],
         ],
         parts="simulation",
         tools="crates",

@@ -124,6 +124,7 @@ impl PublicationSetStatus {
             dispatch_time: self.dispatch_time.clone(),
             completion_time: self.completion_time.clone(),
             conditions: self.conditions.clone(),
+            rollups: self.rollups.clone(),
             retained: self.tables.iter().flat_map(|row| row.status.retained.clone()).collect(),
             ..ClusterPublicationStatus::default()
         }

@@ -42,6 +42,9 @@ pub(crate) struct Args {
     /// Also print the grants that publications of partitions need.
     #[arg(long)]
     partitions: bool,
+    /// Also print the grants with which rollups follow a publication. They are those of --partitions, --backfill and --rebuild-creates.
+    #[arg(long)]
+    rollups: bool,
     /// Also print the grants that a backfill needs if a view reads a dictionary.
     #[arg(long)]
     backfill: bool,
@@ -159,16 +162,16 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
             .map_err(|finding| format!("{} (or pass the user name with --user)", finding.message))?,
     };
     let mut report = report(format!("{namespace}/{}", at.name()), &object, user);
-    if args.partitions {
+    if args.partitions || args.rollups {
         report.statements.extend(for_partitions(&object, &report.user));
     }
     report.statements.extend(for_following(&report.user));
     report.statements.extend(for_other_users(&client, &object, &report.user).await);
     let extras = Extras {
-        backfill: args.backfill,
+        backfill: args.backfill || args.rollups,
         rebalance: args.rebalance,
         replicate: args.replicate,
-        creates: args.rebuild_creates || args.replicate,
+        creates: args.rebuild_creates || args.replicate || args.rollups,
     };
     if extras.backfill || extras.rebalance || extras.creates {
         report.statements.extend(for_each_rebuild_user(&client, &object, extras).await?);
@@ -210,7 +213,7 @@ fn for_placement(object: &PublicationCluster, user: &str) -> Vec<Statement> {
 }
 
 /// T: on the databases that the operator may publish in.
-pub(super) fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Statement> {
+pub fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Statement> {
     let rights = [
         reason("ALTER DELETE", Rule::T3, "REPLACE PARTITION needs it on the table that changes"),
         reason(
@@ -339,7 +342,7 @@ async fn for_each_rebuild_user(
         all.extend(for_extras(&databases, user.as_deref(), extras));
     }
     if all.is_empty() {
-        let options = if extras.creates { "--rebuild-creates" } else { "--backfill, --rebalance" };
+        let options = if extras.creates { "--rebuild-creates, --rollups" } else { "--backfill, --rebalance" };
         return Err(format!("{options}: no entry of spec.access has a rebuildUser; add one first").into());
     }
     Ok(all)

@@ -78,7 +78,7 @@ async fn one(
     operator_answers: &Cell<bool>,
 ) -> Result<Answer, Failure> {
     if document["kind"] == placement::KIND {
-        return Ok(placement::answer(look.client, document, namespace).await?);
+        return placement::answer(look.client, document, namespace).await;
     }
     let found = answer(look, file, document, namespace.clone()).await;
     let (Verdict::Unknown, Ok(client), Some(namespace)) = (found.verdict, look.client, &namespace) else {

@@ -45,7 +45,7 @@ pub(super) fn terms(object: &ClusterPublication, entries: &[&AccessRule]) -> Res
     Ok(terms)
 }
 
-fn need(policy: ApprovalPolicy) -> ApprovalNeed {
+pub(super) fn need(policy: ApprovalPolicy) -> ApprovalNeed {
     match policy {
         ApprovalPolicy::None => ApprovalNeed::Never,
         ApprovalPolicy::OnWarning => ApprovalNeed::OnWarning,

@@ -15,6 +15,7 @@ mod references;
 mod released_tests;
 pub(crate) mod repair;
 pub(crate) mod retention;
+pub(crate) mod rollups;
 pub(crate) mod set;
 pub(crate) mod status;
 pub(crate) mod terms;

@@ -38,6 +38,7 @@ pub(crate) fn terms(
         terms.retention = terms.retention.hiding_rows();
     }
     terms.checks = super::checks::terms(object, entries)?;
+    terms.rollups = super::rollups::terms(object, cluster, entries, terms.checks.approval);
     terms.references.declared = super::references::declared(object)?;
     terms.partitions = partitions(object);
     terms.checks.partitions.clone_from(&terms.partitions.list);

@@ -1,7 +1,7 @@
 //! Runs the operator's admission for `plan`. No port that writes is ever called here.
 
 use super::assemble::Seen;
-use super::{checks, logs};
+use super::{checks, logs, rollups};
 use crate::api::{IMPORT_INFIX, PlanMode};
 use crate::clickhouse::{Authority, ReplicaCatalog};
 use crate::cluster_access::checks::Runner;
@@ -86,6 +86,11 @@ impl Examiner {
         }
         seen.audit =
             if self.mode == PlanMode::Full { checks::view(&examined, terms) } else { AuditView::default() };
+        seen.audit.rollups = rollups::listed(&examined);
+        // The other tables of a set decide which of them are computed.
+        if !examined.links.is_empty() && !self.in_set && self.record.is_some() {
+            seen.notes.extend(rollups::objection(&self.runner, &self.intent, &examined).await);
+        }
         if let (Some(facts), Some(database), Some(subject)) =
             (&mut self.facts.preflight, &self.facts.database, &examined.subject)
             && self.mode != PlanMode::BeforeLoad

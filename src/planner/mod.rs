@@ -11,6 +11,7 @@ pub mod manifest;
 pub(crate) mod placement;
 mod rebuild;
 pub mod report;
+mod rollups;
 pub mod screen;
 mod set;
 mod shards;

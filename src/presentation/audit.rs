@@ -1,19 +1,22 @@
-//! The change of the table and the check results, as `status`, `plan` and `approve` show them.
+//! The change of the table, its rollups and the check results, as `status`, `plan` and `approve` show them.
 
 use super::text::columns;
-use crate::api::{ChangeStatus, CheckStatus, ClusterPublicationStatus};
+use crate::api::{ChangeStatus, CheckStatus, ClusterPublicationStatus, RollupStatus};
 use crate::kubernetes::audit::checks;
 use crate::kubernetes::room::Room;
 use publication_protocol::record::Checked;
+use publication_protocol::types::text::amount;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// Empty for a publication without checks or approval.
+/// Empty for a publication without rollups, checks or approval.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditView {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) change: Option<ChangeStatus>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) rollups: Vec<RollupStatus>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) checks: Vec<CheckStatus>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -38,6 +41,7 @@ impl AuditView {
     pub(crate) fn of_record(checked: Option<&Checked>) -> Self {
         checked.map_or_else(Self::default, |checked| Self {
             change: None,
+            rollups: Vec::new(),
             references: Vec::new(),
             checks: checks(&checked.results, &BTreeMap::new(), Room::FULL),
             approval_digest: checked.approval.as_ref().map(|approval| approval.digest.to_string()),
@@ -54,6 +58,7 @@ impl AuditView {
     pub(crate) fn of(status: Option<&ClusterPublicationStatus>) -> Self {
         status.map_or_else(Self::default, |status| Self {
             change: status.change.clone(),
+            rollups: status.rollups.clone(),
             checks: status.checks.clone(),
             references: status.references.clone(),
             approval_digest: status.approval_digest.clone(),
@@ -66,6 +71,10 @@ impl AuditView {
         let mut out = String::new();
         if let Some(change) = &self.change {
             out.push_str(&format!("\nChange\n{}", columns("  ", &change_rows(change))));
+        }
+        if !self.rollups.is_empty() {
+            let rows = Vec::from_iter(self.rollups.iter().map(rollup_row));
+            out.push_str(&format!("\nRollups\n{}", columns("  ", &rows)));
         }
         let results = [("Checks", &self.checks), ("References", &self.references)];
         for (heading, results) in results.into_iter().filter(|(_, results)| !results.is_empty()) {
@@ -85,6 +94,18 @@ impl AuditView {
         }
         out
     }
+}
+
+/// The rollup's name, and what becomes of it.
+pub(crate) fn rollup_row(rollup: &RollupStatus) -> [String; 2] {
+    let count = |number: i64, what: &str| amount(number.unsigned_abs(), what);
+    let partitions = rollup.partition_count.map(|number| format!(" in {}", count(number, "partition")));
+    let state = match (&rollup.content, rollup.rows) {
+        (None, _) => "follows the publication".to_owned(),
+        (Some(_), Some(rows)) => format!("{} computed", count(rows, "row")),
+        (Some(content), None) => content.to_lowercase(),
+    };
+    [format!("{}.{}", rollup.database, rollup.table), state + &partitions.unwrap_or_default()]
 }
 
 pub(crate) fn change_rows(change: &ChangeStatus) -> Vec<[String; 2]> {

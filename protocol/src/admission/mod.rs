@@ -19,6 +19,7 @@ pub(crate) mod rebuild;
 pub mod references;
 pub mod retention;
 pub mod revalidation;
+pub mod rollups;
 mod terms;
 pub mod writes;
 

@@ -3,6 +3,7 @@
 use super::checks::CheckTerms;
 use super::partitions::PartitionTerms;
 use super::references::ReferenceTerms;
+use super::rollups::RollupTerms;
 use crate::record::Retention;
 
 /// The default is what a publication gets if neither it nor its PublicationCluster sets an option.
@@ -30,6 +31,8 @@ pub struct Terms {
     pub partitions: PartitionTerms,
     /// N-10: `accept: [StaleViews]`.
     pub accepts_stale_views: bool,
+    /// Z-1: the rollups that follow instead.
+    pub rollups: RollupTerms,
     /// `accept: [OverlappingLoads]`.
     pub accepts_overlapping_loads: bool,
     /// `staleCandidates: Refuse`.
@@ -74,6 +77,7 @@ impl Terms {
             references: ReferenceTerms::default(),
             partitions: PartitionTerms::default(),
             accepts_stale_views: false,
+            rollups: RollupTerms::default(),
             accepts_overlapping_loads: false,
             refuses_stale: false,
             refuses_writes: false,

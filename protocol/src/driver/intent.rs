@@ -233,8 +233,10 @@ impl Intent {
         Err(Rule::D1.blocks(ErrorCode::IdentityDrift, message).remedied(remedies::EXCHANGED_BY_HAND))
     }
 
+    /// A rollup is computed from the tables as they are now, however old its publication's object is.
     pub(super) fn is_older_than(&self, published: &Recent) -> bool {
-        published.ending == Ending::Completed
+        !self.terms.rollups.is_rollup
+            && published.ending == Ending::Completed
             && published.operation != self.operation
             && published.kube_uid == self.owner.kube_uid
             && published.created_ms > self.owner.created_ms

@@ -1,4 +1,4 @@
-//! Runs one pass for a publication: by itself, or as a set if it has guests.
+//! Runs one pass for a publication: by itself, or as a set if it has guests or rollups.
 
 use super::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use super::publisher::{Ports, Request, drive};
@@ -14,7 +14,7 @@ pub async fn reconcile<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Enviro
     hold: impl Fn() -> Option<Held>,
     written: impl Fn(Phase),
 ) -> Conclusion {
-    if tracker.set.is_some() {
+    if tracker.set.is_some() || !request.intent.terms.rollups.shown.is_empty() {
         return Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
     }
     let Request { object, mut intent, inputs_digest } = request.clone();

@@ -66,6 +66,20 @@ impl SnapshotRequest {
         Self { others, parts_of: Vec::new(), ..Self::of(names) }
     }
 
+    /// Reads these tables and views, with their parts.
+    pub(crate) fn with_parts(tables: Vec<TableName>) -> Option<Self> {
+        let target = tables.first()?.clone();
+        let parts_of = vec![target.table.clone()];
+        Some(Self {
+            target,
+            others: Vec::new(),
+            parts_of,
+            sources: tables,
+            with_detached: false,
+            hurried: false,
+        })
+    }
+
     /// Reads the same, and waits only briefly for a server that hangs.
     pub fn hurried(names: &Names, others: Vec<TableName>) -> Self {
         Self { hurried: true, ..Self::without_parts(names, others) }

@@ -22,3 +22,5 @@ pub(crate) mod changes;
 pub mod space;
 
 pub mod variants;
+
+pub mod rollup;

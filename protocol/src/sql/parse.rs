@@ -13,6 +13,17 @@ pub struct TableName {
     pub table: String,
 }
 
+impl crate::types::identity::Names {
+    pub fn target_name(&self) -> TableName {
+        self.beside(&self.target)
+    }
+
+    /// The table of this name in the target's database.
+    pub fn beside(&self, table: &str) -> TableName {
+        TableName { database: self.database.clone(), table: table.to_owned() }
+    }
+}
+
 /// The distributed statements that the protocol sends; what a queue entry must parse to (D-3).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Ddl {

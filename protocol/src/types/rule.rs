@@ -257,6 +257,12 @@ pub enum Rule {
     Y20,
     #[strum(serialize = "Y-21")]
     Y21,
+    #[strum(serialize = "Z-2")]
+    Z2,
+    #[strum(serialize = "Z-4")]
+    Z4,
+    #[strum(serialize = "Z-5")]
+    Z5,
 }
 
 impl Rule {

@@ -118,6 +118,7 @@ impl Servers {
             }
             Statement::Workload(definition) => self.workloads[at].define(definition),
             Statement::Create(_) | Statement::Drop(_) => panic!("the author owns the candidate"),
+            Statement::Fill { .. } => panic!("a rebuild computes no rollup"),
             Statement::Move { .. } => panic!("the servers have one disk"),
             Statement::Merge(_) => panic!("no table has enough parts for a rest"),
             Statement::Kill(query_id) => self.copies.retain(|id, copy| id != query_id || copy.end_on(at)),

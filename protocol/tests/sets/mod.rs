@@ -5,6 +5,7 @@ mod bed;
 mod faults;
 mod others;
 mod repairs;
+mod rollups;
 
 use crate::support::world::{Execution, World};
 use bed::{NEW, OLD, Set, TARGETS, by_key, live, phases, put, record, world};

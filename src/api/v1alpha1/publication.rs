@@ -146,6 +146,10 @@ pub struct ClusterPublicationSpec {
 
 /// `StaleViews`: the materialized views that read the target are not run for the published rows, so their tables no longer agree with it.
 /// `OverlappingLoads`: another publication or a rollback has replaced the target since the candidate was created, and the candidate may lack its rows.
+/// `LostHistory`: a rollup that follows has totals which its sources no longer give, among the rows that are computed again.
+/// `RecomputedValues`: it has other values there than its views give.
+/// `OtherBatches`: the results of a view depend on how the rows were split into inserts.
+/// `Deduplication`: the order of the inserts decides which row a rollup keeps.
 #[derive(
     Clone,
     Copy,
@@ -161,6 +165,10 @@ pub struct ClusterPublicationSpec {
 pub enum PublicationRisk {
     StaleViews,
     OverlappingLoads,
+    LostHistory,
+    RecomputedValues,
+    OtherBatches,
+    Deduplication,
 }
 
 /// A PublicationCluster.

@@ -97,6 +97,10 @@ pub struct ClusterPublicationStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub replicas: Vec<ReplicaStatus>,
+    /// The tables that materialized views fill from the published one, and that the operator replaces with it. Each comes after those that feed it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub rollups: Vec<super::RollupStatus>,
     /// Result of each check, in the order of `spec.checks`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]

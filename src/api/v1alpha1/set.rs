@@ -105,6 +105,10 @@ pub struct PublicationSetStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub tables: Vec<SetTableStatus>,
+    /// The tables that materialized views fill from the published ones, and that the operator replaces with them. Each comes after those that feed it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub rollups: Vec<super::RollupStatus>,
     /// Digest of all tables, their content and their check results, which a PublicationApproval must quote. Absent until every
     /// check has passed, and if no approval is needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

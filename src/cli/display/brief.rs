@@ -12,7 +12,7 @@ use crate::cli::output::{CLEAR_LINE, for_people, put};
 use crate::cli::printed::shell_word;
 use crate::cli::target::split;
 use crate::planner::screen::is_partial;
-use crate::presentation::audit::{AuditView, change_rows};
+use crate::presentation::audit::{AuditView, change_rows, rollup_row};
 use crate::presentation::text::{columns, screen};
 use kube::ResourceExt;
 use std::time::{Duration, Instant};
@@ -73,6 +73,7 @@ impl<K: Followed> Brief<K> {
         let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
         let mut out: String =
             tables.iter().map(|table| table_summary(table, self.counted.as_ref(), self.is_repeat)).collect();
+        out += &shown.rollups();
         let took =
             (!self.is_repeat).then(|| format!(" in {:.0} s", self.begun.elapsed().as_secs_f64().max(1.0)));
         out += &format!("Succeeded{}.\n{}", took.unwrap_or_default(), warning_part(whole));
@@ -94,9 +95,9 @@ impl<K: Followed> Viewer<K> for Brief<K> {
         if wait != self.wait {
             (self.wait, self.explain_at) = (wait, Some(Instant::now() + EXPLAIN_AFTER));
         }
-        let is_checking = is_checking(view);
+        let (is_checking, step) = (is_checking(view), view.rollup_step());
         let mut explained = String::new();
-        if self.explain_at.take_if(|at| !is_checking && *at <= Instant::now()).is_some() {
+        if self.explain_at.take_if(|at| !is_checking && step.is_none() && *at <= Instant::now()).is_some() {
             self.explained = if view.is_unseen() && !silent { UNSEEN.to_owned() } else { trouble(view) };
             explained =
                 if self.explained.is_empty() { explained } else { for_people(&screen(&self.explained)) };
@@ -104,7 +105,7 @@ impl<K: Followed> Viewer<K> for Brief<K> {
         let doing = match (&self.wait, &view.replicas_committed) {
             _ if silent => "the API server is not responding".to_owned(),
             _ if is_checking => "running the checks".to_owned(),
-            (Some(wait), _) => format!("waiting ({wait})"),
+            (Some(wait), _) => step.map_or_else(|| format!("waiting ({wait})"), str::to_owned),
             (None, Some(count)) => format!("published on {count} replicas"),
             (None, None) => "waiting for the operator".to_owned(),
         };
@@ -194,6 +195,7 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>, is_
         (None, None, exact) => exact.map(|exact| row("rows", exact.to_string())).into_iter().collect(),
     };
     rows.extend(view.replicas_committed.map(|count| row("replicas", count)));
+    rows.extend(audit.rollups.iter().map(|rollup| row("rollup", rollup_row(rollup).join(": "))));
     rows.extend(audit.checks.iter().chain(&audit.references).map(check_row));
     let partial = is_partial(&view.candidate, &view.target);
     let old = if partial { "old partitions" } else { "old table" };

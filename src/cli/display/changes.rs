@@ -34,6 +34,8 @@ pub fn change(after: Duration, before: Option<&View>, now: &View) -> Option<Chan
     if let Some(error) = now.error.as_ref().filter(|_| before.is_none_or(|view| view.error != now.error)) {
         if is_checking(now) {
             news.push("running the checks".to_owned());
+        } else if let Some(step) = now.rollup_step() {
+            news.push(step.to_owned());
         } else {
             news.push(error.code.clone());
             notes.push_str(&error_part(now));

@@ -45,6 +45,9 @@ pub(super) fn error_part(view: &View) -> String {
     if is_checking(view) {
         return format!("Running the checks\n{}", wrapped("  ", error.text(), WIDTH));
     }
+    if let Some(step) = view.rollup_step() {
+        return format!("Computing the rollups\n{}", wrapped("  ", step, WIDTH));
+    }
     let message = match late_writes(view) {
         Some(ready) => ready.message.split("; ").map(|part| format!("  {part}\n")).collect(),
         None => wrapped("  ", error.text(), WIDTH),

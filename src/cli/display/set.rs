@@ -4,7 +4,7 @@ use super::screen::{condition_rows, error_part, stuck_part};
 use super::view::{ConditionView, ErrorView, View};
 use super::watch::{Followed, Shown};
 use crate::api::{ClusterPublication, Outcome, PublicationSet};
-use crate::presentation::audit::{AuditView, Audited};
+use crate::presentation::audit::{AuditView, Audited, rollup_row};
 use crate::presentation::text::columns;
 use publication_protocol::types::text::amount;
 use serde::Serialize;
@@ -99,6 +99,11 @@ impl SetView {
 impl Shown for SetView {
     fn whole(&self) -> &View {
         &self.whole
+    }
+
+    fn rollups(&self) -> String {
+        let line = |rollup| format!("Rollup {}.\n", rollup_row(rollup).join(": "));
+        self.approval.rollups.iter().map(line).collect()
     }
 
     fn title(&self) -> String {

@@ -5,6 +5,7 @@ use crate::presentation::pages::{find, remedy};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::rule::Rule;
 use serde::Serialize;
 
 /// One object.
@@ -162,6 +163,14 @@ impl View {
     /// It has failed, although its new rows are live.
     pub(in crate::cli) fn has_late_writes(&self) -> bool {
         self.error.as_ref().is_some_and(|error| error.code == ErrorCode::LateWrites.as_str())
+    }
+
+    /// The status has the progress of the rollups in its error field, although nothing is wrong.
+    pub(super) fn rollup_step(&self) -> Option<&str> {
+        let is_of_rollups = |error: &&ErrorView| {
+            [Rule::Z2, Rule::Z5].iter().any(|rule| error.rule.as_deref() == Some(rule.id()))
+        };
+        self.error.as_ref().filter(is_of_rollups).filter(|_| self.outcome.is_none()).map(ErrorView::text)
     }
 
     pub(in crate::cli) fn is_unseen(&self) -> bool {

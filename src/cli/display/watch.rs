@@ -43,6 +43,10 @@ pub(in crate::cli) trait Shown: Serialize + PartialEq {
     fn whole(&self) -> &View;
     fn title(&self) -> String;
     fn screen(&self) -> String;
+    /// A line for each rollup that belongs to no single table.
+    fn rollups(&self) -> String {
+        String::new()
+    }
 }
 
 impl Followed for ClusterPublication {

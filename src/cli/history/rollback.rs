@@ -4,7 +4,7 @@ use super::unreachable::Verdicts;
 use super::{Which, gather};
 use crate::api::{ClusterPublication, PublicationRisk, Restore, Retain};
 use crate::author::Session;
-use crate::cli::display::watch::Followed;
+use crate::cli::display::watch::{Followed, Shown};
 use crate::cli::exit::{self, BLOCKED, REFUSED};
 use crate::cli::failure::Stop;
 use crate::cli::login::Connection;
@@ -45,7 +45,7 @@ pub(in crate::cli) struct Args {
     #[arg(long)]
     pub(super) hide_new_rows: bool,
     /// A risk that would otherwise block the rollback.
-    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = risks::parser(&["StaleViews"]).try_map(|risk| risk.parse::<PublicationRisk>()))]
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = risks::parser(&["StaleViews", "LostHistory", "RecomputedValues", "OtherBatches", "Deduplication"]).try_map(|risk| risk.parse::<PublicationRisk>()))]
     pub(super) accept: Vec<PublicationRisk>,
     /// Restore the table although it has no rows, for example because its TTL has deleted them.
     #[arg(long)]
@@ -146,7 +146,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
     })
 }
 
-/// Follows a rollback, and deletes one that lacks `StaleViews`. No edit can add that, and it must not run at some later time (N-10).
+/// Follows a rollback, and deletes one whose rollups need a risk. No edit can add that, and it must not run at some later time (N-10, Z-4).
 pub(super) async fn follow<K: Followed>(submission: &Submission<'_, K>, object: &K) -> Result<u8, Stop> {
     let code = submission.show(object).await?;
     if code != BLOCKED {
@@ -154,14 +154,15 @@ pub(super) async fn follow<K: Followed>(submission: &Submission<'_, K>, object: 
     }
     let (api, name) = (submission.api::<K>(), object.name_any());
     let blocked = api.get(&name).await?;
-    let mut errors = blocked.publications().into_iter().filter_map(|table| table.status?.error);
-    if !errors.any(|error| error.rule.as_deref() == Some(Rule::N10.id())) {
+    let tables = blocked.publications().into_iter().filter_map(|table| table.status?.error?.rule);
+    let mut rules = tables.chain(blocked.shown().whole().error.clone().and_then(|error| error.rule));
+    if !rules.any(|rule| [Rule::N10.id(), Rule::Z4.id()].contains(&rule.as_str())) {
         return Ok(submission.leave(code));
     }
     let unchanged = Preconditions { resource_version: blocked.resource_version(), uid: None };
     api.delete(&name, &DeleteParams::default().preconditions(unchanged)).await?;
     Err(Stop::Refused(format!(
-        "{name} was deleted, so nothing is rolled back. Repeat the command with --accept StaleViews"
+        "{name} was deleted, so nothing is rolled back. Repeat the command with --accept and the risk that the message names, or with --accept StaleViews"
     )))
 }
 

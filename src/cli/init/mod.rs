@@ -56,7 +56,7 @@ pub(super) struct Args {
     /// With --apply or --sql, also grant what publications of partitions need.
     #[arg(long, requires = "with_sql", help_heading = OUTPUT)]
     partitions: bool,
-    /// Add what rebuilds, backfills and rebalances need. With --sql, their user's password comes from REBUILDER_PASSWORD.
+    /// Add what rollups, rebuilds, backfills and rebalances need. With --sql, their user's password comes from REBUILDER_PASSWORD.
     #[arg(long, help_heading = OUTPUT)]
     rebuilds: bool,
     /// With --rebuilds, add a ClickHouse workload whose writers wait during a switch, and get no error. Its name defaults to `writers`.

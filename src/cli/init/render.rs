@@ -175,7 +175,7 @@ pub(super) fn all_grants(setup: &Setup<'_>) -> Vec<grants::Statement> {
     let user = &setup.args.publisher;
     let mut grants = grants::report(String::new(), &setup.object, user.clone()).statements;
     grants.extend(grants::for_following(user));
-    if setup.args.partitions {
+    if setup.args.partitions || setup.args.rebuilds {
         grants.extend(grants::for_partitions(&setup.object, user));
     }
     if setup.args.rebuilds {

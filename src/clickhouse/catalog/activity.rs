@@ -72,7 +72,7 @@ async fn look(
         its.queued.push(QueuedInsert { table: TableName { database, table }, id });
     }
     let (mut may_hold, mut has_views, mut has_kafka, mut buffers) = (false, false, false, Vec::new());
-    for (database, table, engine, clause, is_hidden) in stack.rows::<(_, _, String, _, u8)>()? {
+    for (database, table, engine, clause, is_hidden, uuid) in stack.rows::<(_, _, String, _, u8, String)>()? {
         may_hold |= engine.is_buffer() || engine.is_distributed();
         has_views |= engine.is_view();
         has_kafka |= engine.class() == EngineClass::Kafka;
@@ -80,7 +80,7 @@ async fn look(
             let name = TableName { database, table };
             buffers.extend(engine.is_buffer().then(|| name.clone()));
             its.hidden.extend((is_hidden != 0).then(|| name.clone()));
-            its.forwarders.push(Forwarder { name, clause });
+            its.forwarders.push(Forwarder::new(name, clause, &uuid));
         }
     }
     // Each of these goes through all tables, and finds nothing on a server without those engines.

@@ -6,12 +6,15 @@ mod description;
 mod pinned;
 mod queries;
 mod rebuilder;
+mod rollups;
 mod sender;
 mod storage;
 mod system_tables;
 
 pub(crate) use super::sql::rebuild::copies::listed_tables;
 pub(crate) use super::sql::rebuild::late_rows;
+pub(crate) use super::sql::rebuild::rollup::{Samples, mismatches};
+pub(crate) use rollups::MismatchRow;
 
 use super::authority::Authority;
 use super::catalog::ReplicaCatalog;
@@ -74,6 +77,8 @@ pub(crate) struct Servers<'a> {
     pub(crate) user: Option<Connection>,
     /// Of one comparison.
     pub(crate) memory_bytes: u64,
+    /// What the ids of the queries about rollups have after their prefix.
+    pub(crate) tag: String,
     /// It changes when a rebuild's publication has written its record. Without it, the pass polls.
     pub(crate) published: Option<Mutex<watch::Receiver<()>>>,
     pub(crate) announce: &'a (dyn Fn(&View) + Sync),
@@ -92,6 +97,7 @@ impl Servers<'_> {
             catalog,
             user: None,
             memory_bytes: 0,
+            tag: String::new(),
             published: None,
             announce: &|_| {},
             shows_the_pause: &|| false,

@@ -31,6 +31,10 @@ pub(super) const WITH_SETTINGS: (&str, &str) = ("readonly", "2");
 /// FINAL keeps a block of each part in memory, for each of its threads.
 pub(super) const MERGING: (&str, &str) = ("max_block_size", "8192");
 
+/// For a query that runs a view over a range of its source. An empty insert runs no view, and no insert meets a skip index.
+pub(super) const RUNNING_VIEWS: &[(&str, &str)] =
+    &[("empty_result_for_aggregation_by_empty_set", "1"), ("use_skip_indexes", "0")];
+
 /// Only some versions have these settings.
 pub(super) const NEWER: [(&str, &str); 5] = [
     // These two override `insert_deduplicate`.
@@ -142,6 +146,15 @@ pub(super) fn copying(method: &Method, chunk: &Chunk, effort: Effort, server: &S
         ]));
     }
     all.extend(of_method(method, server).into_iter().map(|(name, value)| (name, value.to_owned())));
+    all
+}
+
+/// One statement may sort all rows of a rollup.
+pub(super) fn filling(method: &Method, server: &ServerUuid) -> Settings {
+    let mut all = copying(method, &Chunk::default(), Effort::default(), server);
+    all.extend(RUNNING_VIEWS.iter().map(|(name, value)| (*name, (*value).to_owned())));
+    let sort_bytes = Some(method.writing.memory_bytes / 4).filter(|bytes| *bytes > 0).unwrap_or(GROUP_BYTES);
+    all.extend(numbers(&[("max_bytes_before_external_sort", sort_bytes)]));
     all
 }
 

@@ -48,7 +48,7 @@ impl Query<'_> {
         self.run(query, &settings).await
     }
 
-    async fn run<T: RowOwned + RowRead + Read>(
+    pub(super) async fn run<T: RowOwned + RowRead + Read>(
         self,
         query: Sql,
         own: &[(&'static str, &str)],

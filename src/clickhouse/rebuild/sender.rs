@@ -105,6 +105,10 @@ impl Sender<'_> {
                 all.extend(pinned::masking(method, &order.server));
                 (user, rows::mask(method, deletion, &order.server, *until_seconds), timeouts.mutation)
             }
+            Statement::Fill { scope, candidate, rows } => {
+                all.extend(pinned::filling(&scope.rollup.method, &order.server));
+                (user, sql::rollup::fill(scope, candidate, rows), LONG)
+            }
             Statement::Create(new) => {
                 creating = match self.settings_to_create(new, &order.server).await.map_err(query_error) {
                     Ok(settings) => settings,

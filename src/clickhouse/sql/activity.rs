@@ -59,13 +59,13 @@ pub(in crate::clickhouse) fn holding() -> Inner {
     ))
 }
 
-/// And the Kafka tables, and the other engines that an insert can trigger. The last column says whether the definition is hidden.
+/// And the Kafka tables, and the other engines that an insert can trigger. The last columns say whether the definition is hidden, and give the UUID.
 pub(in crate::clickhouse) fn forwarders() -> Inner {
     Inner::new(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name), engine, \
          multiIf(engine = 'Kafka', '', engine = 'MaterializedView', extract(toValidUTF8(create_table_query), {}), \
          engine_full = '', extract(toValidUTF8(create_table_query), {}), toValidUTF8(engine_full)) AS clause, \
-         toUInt8(create_table_query = '') FROM system.tables WHERE {OWN_DATABASES} AND {}",
+         toUInt8(create_table_query = ''), toString(uuid) FROM system.tables WHERE {OWN_DATABASES} AND {}",
         literal(BEFORE_COLUMNS),
         literal(&format!(r"\) AS {REMOTE_CALL}")),
         has_engine(&[&EngineClass::FORWARDING[..], &[Kafka, LiveView, WindowView]].concat()),

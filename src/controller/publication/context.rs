@@ -2,6 +2,7 @@
 
 use super::check_runs::CheckRuns;
 use super::delay_rounds::DelayRounds;
+use super::rollup_runs::RollupRuns;
 use super::scheduling::concurrency::ConcurrencyLimiter;
 use super::scheduling::pending_releases::PendingReleases;
 use super::scheduling::turns::JustEnded;
@@ -31,6 +32,7 @@ pub(crate) struct Context {
     pub(super) just_ended: JustEnded,
     pub(super) limiter: ConcurrencyLimiter,
     pub(super) check_runs: CheckRuns,
+    pub(super) rollup_runs: RollupRuns,
     pub(super) delay_rounds: DelayRounds,
     /// When the limiter last put off the object's reconcile, by the wall clock.
     pub(super) put_off_ms: PerObject<u64>,
@@ -48,6 +50,7 @@ impl Context {
             just_ended: JustEnded::default(),
             limiter: ConcurrencyLimiter::default(),
             check_runs: CheckRuns::default(),
+            rollup_runs: RollupRuns::default(),
             delay_rounds: DelayRounds::default(),
             put_off_ms: PerObject::default(),
             shared,
@@ -75,6 +78,7 @@ impl Context {
         self.new_verdict.remove(uid);
         self.put_off_ms.remove(uid);
         self.check_runs.forget(uid);
+        self.rollup_runs.forget(uid);
         self.shared.claims.give_back(uid);
     }
 }

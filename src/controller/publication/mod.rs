@@ -18,6 +18,8 @@ mod report;
 mod reprobe;
 mod resolve;
 mod retention;
+mod rollup_runs;
+mod rollups;
 mod scheduling;
 pub(crate) mod set;
 pub(super) mod standalone;

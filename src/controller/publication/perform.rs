@@ -6,7 +6,7 @@ use super::owners::ObjectOwners;
 use super::reconcile::Subject;
 use super::resolve::{Operation, Resolved};
 use super::status::phase_time;
-use super::{Context, log};
+use super::{Context, log, rollups};
 use crate::api;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, ReplicaCatalog};
 use crate::cluster_access::checks::Runner;
@@ -83,6 +83,7 @@ async fn attempt(
     }
     let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.for_a_pass());
     let mut request = request(input, operation, &ctx.delay_rounds);
+    rollups::inform(input, ctx, operation, &mut request.intent.terms.rollups);
     if input.object.spec.rebuild.is_some() {
         let Intent { root, owner, names, .. } = &operation.intent;
         let read = Authority::new(Arc::clone(&connection)).read_all(&rebuild_key(*root, names)).await;
@@ -94,7 +95,8 @@ async fn attempt(
     if is_forgotten && input.status.is_in(api::Phase::Completed) && conclusion.report.end != End::Halted {
         conclusion.report = Report::of_nothing(End::Succeeded, Vec::new());
     }
-    let stale = settle(input, ctx, &connection, &mut conclusion, !input.object.is_deleted()).await;
+    let mut stale = settle(input, ctx, &connection, &mut conclusion, !input.object.is_deleted()).await;
+    stale.extend(rollups::after_pass(input, ctx, &connection, &mut conclusion).await);
     aftermath::withhold_success(&mut conclusion.report, stale, input.is_blocked());
     start_checks(input, ctx, operation, connection, &conclusion);
     Ok(conclusion)

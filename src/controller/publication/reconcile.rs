@@ -5,11 +5,11 @@ use super::report::{self, report};
 use super::reprobe::probe_cluster;
 use super::resolve::{Resolved, resolve};
 use super::scheduling::turns::wake_next;
-use super::{Context, expiry, log, perform};
+use super::{Context, expiry, log, perform, rollups};
 use crate::api::ClusterPublication;
 use crate::controller::approval::wake_approvals;
 use crate::environment::now;
-use crate::kubernetes::finalizer::{Finalizer, Guarded, set_finalizer};
+use crate::kubernetes::finalizer::{Finalizer, Guarded, has_finalizer, set_finalizer};
 use crate::kubernetes::refused::refusal;
 use crate::kubernetes::result;
 use crate::kubernetes::watch::awaits_conclusion;
@@ -128,7 +128,9 @@ pub(super) async fn by_stage(subject: &impl Subject, ctx: &Context) -> kube::Res
         Lifecycle::Active => within_limit(whole, ctx, advance(subject, ctx)).await,
         Lifecycle::Finished | Lifecycle::Leaving => {
             subject.tables().iter().for_each(|table| ctx.just_ended.forget(&table.object));
-            let_go(subject, ctx).await?;
+            if let_go(subject, ctx).await? != Action::await_change() {
+                return Ok(Action::requeue(LIMIT_RETRY));
+            }
             expiry::settle(&whole.object, ctx).await
         }
     }
@@ -217,11 +219,14 @@ async fn release_record(input: &Input, ctx: &Context) {
     }
 }
 
-/// Forgets the object, removes our finalizer, and annotates it with its result.
+/// Forgets the object, drops its rollups' unused candidates, removes our finalizer, and annotates it with its result.
 async fn let_go(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> {
     subject.tables().iter().for_each(|table| ctx.forget(&table.uid));
     ctx.set_trackers.remove(&subject.whole().uid);
     let (object, version) = subject.stored();
+    if has_finalizer(object) && !rollups::clean_up(subject.whole(), ctx).await {
+        return Ok(Action::requeue(LIMIT_RETRY));
+    }
     if awaits_conclusion(object, subject.whole().status.outcome) {
         set_finalizer(&ctx.shared.client, object, Finalizer::Conclude, version).await?;
     }

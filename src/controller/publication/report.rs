@@ -38,7 +38,9 @@ pub(super) async fn report(
     if is_no_news(input, resolved, conclusion) {
         return Ok(());
     }
-    write(input, ctx, resolved.intent(), conclusion).await
+    write(input, ctx, resolved.intent(), conclusion).await?;
+    super::rollups::start(input, ctx, Some(resolved), conclusion);
+    Ok(())
 }
 
 pub(super) fn is_no_news(input: &Input, resolved: &Resolved, conclusion: &Conclusion) -> bool {
@@ -84,7 +86,8 @@ pub(super) async fn write(
     conclusion: &Conclusion,
 ) -> kube::Result<()> {
     let (object, old, report) = (input.object.as_ref(), &input.status, &conclusion.report);
-    let new = status::project(old, &facts(input, intent, conclusion), &kube_now());
+    let mut new = status::project(old, &facts(input, intent, conclusion), &kube_now());
+    new.rollups = ctx.rollup_runs.listed(&input.uid, &conclusion.rollups).unwrap_or(new.rollups);
     let mut written = Ok(());
     if new != *old {
         // The receipt comes first, so that an object that shows an outcome has one.

@@ -35,10 +35,11 @@ impl Resolved {
 
 pub(super) async fn resolve(input: &Input, ctx: &Context) -> Resolved {
     match permitted_cluster(input, &ctx.shared).await {
-        Ok(Permitted { cluster, denied, terms }) => {
+        Ok(permitted) => {
+            let cluster = &permitted.cluster;
             let examined = cluster.status.as_ref().and_then(|status| status.observed_generation);
             let cluster_unexamined = examined != cluster.metadata.generation;
-            Resolved { operation: operation(input, ctx, cluster, denied, terms), cluster_unexamined }
+            Resolved { operation: operation(input, ctx, permitted), cluster_unexamined }
         }
         Err(finding) => Resolved { operation: Err(finding), cluster_unexamined: false },
     }
@@ -82,9 +83,7 @@ async fn cluster(input: &Input, shared: &Shared) -> Result<Arc<PublicationCluste
 fn operation(
     input: &Input,
     ctx: &Context,
-    cluster: Arc<PublicationCluster>,
-    denied: Option<Finding>,
-    mut terms: Terms,
+    Permitted { cluster, denied, mut terms }: Permitted,
 ) -> Result<Operation, Finding> {
     let object = &input.object;
     // A table of a set has started when any has.

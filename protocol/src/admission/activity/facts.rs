@@ -2,6 +2,9 @@
 
 use crate::observation::failure::ReadFailure;
 use crate::sql::parse::TableName;
+use crate::sql::quoting::identifier;
+use crate::sql::table::graph::destination;
+use crate::sql::table::view::inner_names;
 use crate::types::identity::ServerUuid;
 use std::fmt;
 
@@ -121,6 +124,19 @@ pub struct Forwarder {
     pub name: TableName,
     /// Its engine clause or table function; for a view, its CREATE up to the column list.
     pub clause: String,
+}
+
+impl Forwarder {
+    /// A materialized view without TO gets that clause with its inner table.
+    pub fn new(name: TableName, mut clause: String, uuid: &str) -> Self {
+        if clause.starts_with("CREATE MATERIALIZED VIEW") && destination(&clause).is_none() {
+            let [by_uuid, by_name] = inner_names(&name.table, uuid);
+            // Only an `Ordinary` database has no UUIDs.
+            let inner = if uuid.bytes().all(|digit| b"0-".contains(&digit)) { by_name } else { by_uuid };
+            clause += &format!(" TO {}.{}", identifier(&name.database), identifier(&inner));
+        }
+        Self { name, clause }
+    }
 }
 
 impl fmt::Debug for Forwarder {

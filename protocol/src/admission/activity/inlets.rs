@@ -3,6 +3,7 @@
 use super::{ReplicaActivity, RunningQuery, destination};
 use crate::sql::parse::TableName;
 use crate::sql::table::graph::{Graph, may_be, reachable};
+use crate::types::identity::is_inner_table;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One table, and every table whose inserts end up in it.
@@ -60,7 +61,8 @@ impl Inlets {
     /// The tables that the views of the end write to. A view without TO stands for its own table.
     pub(crate) fn fed_by_end(&self) -> BTreeSet<TableName> {
         let views = self.graph.routes_from(&self.end);
-        views.map(|view| self.graph.routes_from(view).next().unwrap_or(view).clone()).collect()
+        let to = |view| self.graph.routes_from(view).find(|to| !is_inner_table(&to.table));
+        views.map(|view| to(view).unwrap_or(view).clone()).collect()
     }
 
     /// The inlets that this one passes its rows to.

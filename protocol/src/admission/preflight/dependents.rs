@@ -42,7 +42,7 @@ const LATER_INSERTS: &str = "This does not stop the publication. A materialized 
 
 const COVER_THE_POLICY: &str = "Create the policy on db.*, or grant its users single tables instead of db.* and accept RowPolicy. A publication can also keep no old table, with retain.seconds: 0.";
 const COVER_THE_REVOKE: &str = "Revoke it on the prefix too, as in ON db.table*, or grant single tables instead of db.*. A publication can also keep no old table, with retain.seconds: 0.";
-const BACKFILL_VIEWS: &str = "Accept StaleViews, and afterwards run `backfill --accept RecomputedValues,LostHistory` on the view's table. Or publish that table together with this one, in a PublicationSet.";
+const LET_IT_FOLLOW: &str = "The operator computes the view's table with the publication once the platform team has run `init --rebuilds`. Or accept StaleViews, and afterwards run `backfill` on that table.";
 const COVER_PARTITIONS: &str = "List every partition of the view's table that these rows count in, or publish that table whole. Or accept StaleViews, and afterwards run `backfill --accept RecomputedValues,LostHistory` on it.";
 
 /// What this publication does, beside the swap, that its dependents have to bear.
@@ -55,6 +55,8 @@ pub(super) struct Effects {
     /// N-10: the candidate has the rows of the target, as that of a rebuild does.
     pub(super) keeps_the_rows: bool,
     pub(super) accepts_stale_views: bool,
+    /// Z-1: there is a user that can compute rollups.
+    pub(super) rollups_follow: bool,
     /// The partitions that are replaced. It is empty for the whole table.
     pub(super) partitions: Vec<String>,
     /// N-10: the other tables of the set, each with such a list.
@@ -94,6 +96,8 @@ enum Bar {
 enum Staleness {
     /// The author has accepted that.
     Accepted,
+    /// It will not, because that table follows the publication (Z-1).
+    Follows,
     /// It is not published with the target.
     Left,
     /// The set replaces partitions of it, but not all that the target's rows may count in.
@@ -117,7 +121,9 @@ pub(super) fn findings(
     let mut found: BTreeMap<Use, Vec<&str>> = BTreeMap::new();
     for (replica, facts) in replicas {
         for one in uses(names, facts, is_rebuild, effects) {
-            found.entry(one).or_default().push(replica);
+            if one.bar != Bar::Stale(Staleness::Follows) {
+                found.entry(one).or_default().push(replica);
+            }
         }
     }
     let definitions = || replicas.iter().flat_map(|(_, facts)| &facts.definitions);
@@ -129,6 +135,16 @@ pub(super) fn findings(
             .map_or_else(|| one.object.clone(), |table| shown(&table))
     };
     found.iter().map(|(one, on)| finding(names, accepted, one, &on.join(", "), || rollup(one))).collect()
+}
+
+/// Z-1: the materialized views whose tables must follow the publication.
+pub(super) fn following(names: &Names, facts: &ReplicaFacts, effects: &Effects) -> BTreeSet<TableName> {
+    let follows = |view: &&Definition| {
+        let uses = of_definition(names, facts, None, view, effects);
+        uses.iter().any(|(_, bar)| *bar == Bar::Stale(Staleness::Follows))
+    };
+    let views = facts.definitions.iter().filter(|view| view.engine.is_materialized_view());
+    views.filter(follows).map(|view| view.name.clone()).collect()
 }
 
 /// `rollup` names the table that the dependent fills, if that is a materialized view.
@@ -165,6 +181,7 @@ fn finding(
             let (way, remedy) = match kind {
                 DependentKind::RowPolicy => ("", Some(POLICY_WAYS)),
                 DependentKind::ColumnGrant => ("make it the same on both tables, or ", None),
+                _ if one.bar == Bar::Stale(Staleness::Left) => ("drop it, or ", Some(LET_IT_FOLLOW)),
                 _ => ("drop it, or ", None),
             };
             let kind = kind.as_str();
@@ -187,8 +204,8 @@ fn stale(staleness: Staleness, said: &str, rollup: &str) -> Finding {
             let next = format!("afterwards run `backfill {rollup} --accept RecomputedValues,LostHistory`");
             return Rule::B9.warns(code, format!("{said}; {next}")).remedied(LATER_INSERTS);
         }
-        Staleness::Left => {
-            (format!("is not run for the published rows, so {rollup} would not match them"), BACKFILL_VIEWS)
+        Staleness::Left | Staleness::Follows => {
+            (format!("is not run for the published rows, so {rollup} would not match them"), LET_IT_FOLLOW)
         }
         Staleness::Uncovered => (
             format!("the set's partitions of {rollup} do not provably cover the rows that change"),
@@ -357,7 +374,11 @@ fn staleness(
             }
         }
     };
-    Some(if effects.accepts_stale_views { Staleness::Accepted } else { staleness })
+    Some(match staleness {
+        _ if effects.accepts_stale_views => Staleness::Accepted,
+        _ if effects.rollups_follow => Staleness::Follows,
+        other => other,
+    })
 }
 
 fn of_configured<'a>(

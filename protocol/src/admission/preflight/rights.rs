@@ -174,7 +174,7 @@ impl Right {
 }
 
 /// Databases that a platform lets be published.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DatabaseScope {
     Name(String),
     /// All whose names begin so.

@@ -16,9 +16,11 @@ use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Replica};
 use crate::observation::others::Others;
 use crate::observation::replicas::ReplicasAnswer;
+use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// Replicas and names, as far as preflight needs them.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -127,6 +129,7 @@ impl Subject {
             keeps_old_rows: self.replaces && terms.retention.seconds.is_some() && !self.is_rollback,
             keeps_the_rows: self.is_rebuild,
             accepts_stale_views: terms.accepts_stale_views,
+            rollups_follow: !terms.rollups.databases.is_empty(),
             partitions: terms.partitions.list.clone(),
             also_published: siblings.map(|other| (other.table.clone(), other.partitions.clone())).collect(),
         };
@@ -163,6 +166,11 @@ impl Subject {
             rollups: in_part.map(|(table, _)| table.clone()).collect(),
             ..PreflightAsk::of(names, path(&self.candidate).unwrap_or_default(), path(replaced))
         }
+    }
+
+    /// Z-1: the materialized views whose tables must follow the publication, on any replica.
+    pub(crate) fn following_views(&self, names: &Names, answer: &PreflightAnswer) -> BTreeSet<TableName> {
+        answer.replicas.iter().flat_map(|facts| dependents::following(names, facts, &self.effects)).collect()
     }
 
     /// All findings, worst first.

@@ -7,6 +7,7 @@ use crate::admission::distribution::outdated;
 use crate::admission::placed::appeared;
 use crate::admission::references::{Standing, Survey};
 use crate::admission::revalidation::{Revalidation, revalidate};
+use crate::admission::rollups::Computation;
 use crate::admission::{inventory, partitions, rebuild};
 use crate::driver::intent::invariant;
 use crate::observation::database::is_replicated;
@@ -53,6 +54,7 @@ pub(crate) fn last_check(
         return Ok(LastSeen::default());
     }
     same_references(it, record)?;
+    same_sources(it)?;
     // Last, so that a write has the least time to go unnoticed.
     no_new_writes(it, record, warnings)?;
     Ok(LastSeen {
@@ -186,6 +188,14 @@ fn same_references(it: &Examination<'_>, record: &Record) -> Result<(), Objectio
         Err(Objection::Changed(finding)) => Err(Objection::Unreadable(finding)),
         Err(other) => Err(other),
     }
+}
+
+/// Z-5: the rollups' candidates still have what the views would give.
+fn same_sources(it: &Examination<'_>) -> Result<(), Objection> {
+    let Computation::Done(computed) = &it.intent.terms.rollups.computation else { return Ok(()) };
+    let Some(request) = computed.binding.request() else { return Ok(()) };
+    let snapshot = it.facts.snapshot.as_ref().ok_or(Objection::Needs(Read::Snapshot(request)))?;
+    computed.binding.check(snapshot).map_err(Objection::Changed)
 }
 
 /// The next admission decides whether the publication fails.

@@ -22,6 +22,7 @@ pub(crate) use steps::writers;
 use crate::admission::checks::Audit;
 use crate::admission::placed::Located;
 use crate::admission::references::Assessment;
+use crate::admission::rollups::Link;
 use crate::admission::{Admitted, preflight};
 use crate::authority::control_table::ControlTableSeen;
 use crate::driver::intent::Intent;
@@ -31,6 +32,7 @@ use crate::record::StoredRecord;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
+use std::collections::BTreeSet;
 
 /// The order of admission. The operator stops at the first step that objects. `plan` goes on, to report everything at once.
 pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
@@ -152,6 +154,8 @@ pub struct Examined {
     pub references: Option<Assessment>,
     /// The results of the checks, with those of the references.
     pub audit: Option<Audit>,
+    /// The ways from the target to the rollups that follow it (Z-1).
+    pub links: BTreeSet<Link>,
     /// What holds nothing back. A status cuts a long list, so the most important come first.
     pub(crate) warnings: Vec<Finding>,
     pub(crate) located: Located,
@@ -170,6 +174,7 @@ impl Examined {
             admitted: None,
             references: None,
             audit: None,
+            links: BTreeSet::new(),
             warnings: Vec::new(),
             located: Located::default(),
             distribution_proved: None,

@@ -12,7 +12,7 @@ use crate::admission::placed::{in_force, locate};
 use crate::admission::rebuild::{self, Gate};
 use crate::admission::references::{self, Survey};
 use crate::admission::writes::{ProtectedSince, Writes, in_flight, twin_hides_writes};
-use crate::admission::{Admitted, admit, age, inventory, preflight, retention};
+use crate::admission::{Admitted, admit, age, inventory, preflight, retention, rollups};
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
@@ -295,6 +295,11 @@ pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<()
         return Err(findings.into());
     }
     found.warnings.extend(findings);
+    let views = subject.following_views(&found.names, facts);
+    if !views.is_empty() {
+        let activity = it.facts.activity.as_ref().ok_or(Read::Activity)?;
+        found.links = rollups::links(&found.names.target_name(), &views, activity)?;
+    }
     Ok(())
 }
 

@@ -32,7 +32,7 @@ pub(crate) use dispatch::record_write::unwritten;
 pub(crate) use in_set::gates::gates;
 pub(crate) use in_set::gates::{Gate, SetStage};
 pub use in_set::other_set::SetConflicts;
-pub use outcome::conclusion::Conclusion;
+pub use outcome::conclusion::{Conclusion, Following};
 pub use outcome::drop_retry::{AcceptedRetry, RetryStatus};
 pub use outcome::object::{ObjectState, WaitedFor};
 pub use outcome::receipt::history;

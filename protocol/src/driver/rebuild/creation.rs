@@ -206,7 +206,7 @@ pub(super) async fn create(run: &mut Run<'_, impl Statements + Rows>, creation: 
     Err(Stop::Later(0, None))
 }
 
-fn new_table(name: &TableName, creation: &Creation, target: &Table) -> Result<NewTable, Finding> {
+pub(super) fn new_table(name: &TableName, creation: &Creation, target: &Table) -> Result<NewTable, Finding> {
     let (old, mut new) = (shape_of(&target.create_query)?, shape_of(&creation.definition)?);
     new.is_replicated = creation.is_replicated;
     let engine = Engine::of_table(&target.engine_full, &target.uuid);

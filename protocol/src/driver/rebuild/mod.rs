@@ -85,6 +85,7 @@ mod rehearsal;
 mod repeat;
 mod request;
 mod restoring;
+pub mod rollups;
 mod run;
 mod settings;
 mod start;

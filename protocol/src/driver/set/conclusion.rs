@@ -3,13 +3,15 @@
 use super::SetTracker;
 use super::coordinator::{Outcome, Role};
 use super::pass::{Pass, Table};
+use crate::driver::standing::ended;
 use crate::driver::{
-    Conclusion, End, Held, Memory, ObjectState, Report, Requeue, RetryStatus, SetConflicts, Tick, troubled,
+    Conclusion, End, Following, Held, Memory, ObjectState, Report, Requeue, RetryStatus, SetConflicts, Tick,
+    troubled,
 };
 use crate::record::{Ending, SetEnding};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
+use crate::types::finding::{Finding, Severity};
 use crate::types::limits::STALE_READ_MS_MAX;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
@@ -104,6 +106,21 @@ impl Pass {
 
         let lost = |it: &Finding| it.code == ErrorCode::CasConflict && !it.is_about(Rule::C14);
         conflicts.yields = report.end == End::Waiting && report.findings.iter().any(lost);
+        let has_rollups = self.rollups.have_joined && report.end == End::Waiting && report.held.is_none();
+        let is_outdated =
+            |finding: &&Finding| finding.is_about(Rule::Z5) && finding.severity == Severity::Wait;
+        let rollups = Following {
+            job: self.rollups.job.take().map(Box::new),
+            has_result: self.has_result(),
+            outdated: report.findings.iter().find(is_outdated).filter(|_| self.has_result()).cloned(),
+            is_in_use: has_rollups || !self.coordinator.held().is_empty(),
+            tables: self
+                .rollups
+                .positions
+                .iter()
+                .map(|at| (self.tables[*at].name.clone(), all[*at].clone()))
+                .collect(),
+        };
         all.truncate(asked.len());
         for table in &mut all {
             table.report.findings.extend(self.finding.clone());
@@ -115,6 +132,7 @@ impl Pass {
         let extension = shown.as_ref().map(|stored| stored.record.extension.clone());
         let mut conclusion = SetConclusion::of(&objects, Report { stored: shown, ..report }, all);
         (conclusion.set.extension, conclusion.set.conflicts) = (extension.unwrap_or_default(), conflicts);
+        conclusion.set.rollups = rollups;
         (conclusion.approval_digest, conclusion.writes) = (self.approval_digest, writes);
         self.tracker.tables = self.tables.into_iter().map(|table| (table.name, table.tracker)).collect();
         (conclusion, self.tracker)
@@ -152,9 +170,13 @@ impl Pass {
 
     /// The driver's report, with what the coordinator has found and written since.
     fn report_of(&mut self, at: usize, tick: &Tick) -> Report {
-        let (ended, undecided) = (self.coordinator.tables[at].ended, self.coordinator.ending().is_none());
+        let (is_rollup, undecided) =
+            (self.rollups.positions.contains(&at), self.coordinator.ending().is_none());
         let is_held = self.coordinator.held().contains(&at);
         let table = &mut self.tables[at];
+        let of_rollup =
+            table.known.as_ref().filter(|_| is_rollup).and_then(|known| ended(known, table.intent.operation));
+        let ended = self.coordinator.tables[at].ended.or(of_rollup);
         let idle =
             || Report { memory: table.tracker.memory.clone(), ..Report::of_nothing(End::Waiting, vec![]) };
         let mut report = table.report.take().unwrap_or_else(idle);
@@ -188,6 +210,9 @@ impl Pass {
         }
         if let Some(known) = &table.known {
             report.fail_for_late_writes(&known.record, table.intent.operation);
+        }
+        if is_rollup {
+            self.retell(at, &mut report, !is_held && ended.is_none());
         }
         report
     }

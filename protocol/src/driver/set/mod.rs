@@ -8,11 +8,13 @@ mod conclusion;
 pub(crate) mod coordinator;
 mod intents;
 mod pass;
+mod rollups;
 mod shell;
 
 pub use super::publication::outcome::tracker::SetTracker;
 pub use approval::approval_digest;
 pub use conclusion::SetConclusion;
+pub use rollups::job as rollup_job;
 
 use crate::admission::references::introduce;
 use crate::authority::Now;
@@ -102,7 +104,7 @@ pub async fn reconcile<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Enviro
     publish(tables, Some(demand), tracker, ports, hold, written).await
 }
 
-/// Runs one pass for a publication that has guests (U-3). It keeps its own approval.
+/// Runs one pass for a publication that has guests (U-3) or rollups (Z-2). It keeps its own approval.
 pub(super) async fn reconcile_alone(
     mut request: Request<'_>,
     tracker: &mut Tracker,
@@ -127,6 +129,7 @@ pub(super) async fn reconcile_alone(
         release_pending: whole.release_pending,
         waited_for: whole.waited_for,
         conflicts: whole.conflicts,
+        rollups: whole.rollups,
         ..own
     }
 }
@@ -151,6 +154,8 @@ async fn publish(
         asked.push((object, inputs_digest));
     }
     let count = asked.len();
+    pass.asked = count;
+    pass.recall_rollups();
     let written = |at: usize, phase: Phase| {
         if at < count {
             written(at, phase);

@@ -2,6 +2,7 @@
 
 use super::approval::Demand;
 use super::coordinator::{Coordinator, Role, Run};
+use super::rollups::Rollups;
 use super::{SetTracker, intents};
 use crate::authority::read::AuthorityRead;
 use crate::authority::{Now, Unverified, Verified};
@@ -39,6 +40,9 @@ pub(super) struct Pass {
     pub(super) set: Digest,
     pub(super) coordinator: Coordinator,
     pub(super) tables: Vec<Table>,
+    /// How many of them the object asks for.
+    pub(super) asked: usize,
+    pub(super) rollups: Rollups,
     /// The surroundings of a table that no object asks for.
     like: Intent,
     pub(super) tracker: SetTracker,
@@ -57,6 +61,8 @@ impl Pass {
             set,
             coordinator: Coordinator::new(set),
             tables: Vec::new(),
+            asked: 0,
+            rollups: Rollups::default(),
             like,
             tracker,
             demand: Demand::default(),
@@ -67,7 +73,7 @@ impl Pass {
         }
     }
 
-    /// Adds a table that the object asks to publish.
+    /// Adds a table that the object asks to publish, or a rollup that follows.
     pub(super) fn ask(&mut self, intent: Intent) -> &mut Table {
         let name = TableName { database: intent.names.database.clone(), table: intent.names.target.clone() };
         self.coordinator.enlist(&name, intent.key(), Role::Published);
@@ -182,6 +188,7 @@ impl Pass {
             self.tables.iter().filter_map(|table| Some((table.intent.operation, table.driver.as_ref()?)));
         let results: Vec<_> = drivers
             .clone()
+            .take(self.asked)
             .filter_map(|(operation, driver)| {
                 Some((operation, &driver.pass.admission.audit.as_ref()?.checked))
             })
@@ -189,8 +196,11 @@ impl Pass {
         let needed = self.demand.judge(&results);
         let guests: Vec<TableName> = drivers.flat_map(|(_, driver)| driver.pass.guests()).collect();
         self.approval_digest = needed.as_ref().map(|needed| needed.digest);
-        match needed.map(|needed| needed.given).transpose() {
-            Ok(approval) => self.coordinator.approve(approval),
+        let approval = needed.map(|needed| needed.given).transpose();
+        match approval.and_then(|approval| Ok((approval, self.follow(&tick.random)?))) {
+            Ok((approval, false)) => self.coordinator.approve(approval),
+            // The coordinator admits the rollups, and then asks again.
+            Ok((_, true)) => return,
             Err(finding) => return self.refuse(finding),
         }
         for name in &guests {

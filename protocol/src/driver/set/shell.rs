@@ -79,8 +79,28 @@ fn drivers<'a>(pass: &'a mut Pass, tables: &[usize]) -> Vec<(usize, &'a mut Driv
     wanted.filter_map(|(at, table)| Some((at, table.driver.as_mut()?))).collect()
 }
 
-/// Runs each driver to its next gate, or to its end.
+/// Runs each driver to its next gate, or to its end. Partitions are replaced in one table after the other, with sources before their
+/// rollups, because an insert would sleep for the delays of both (T-6).
 async fn drive_all(
+    pass: &mut Pass,
+    tables: &[usize],
+    ports: &impl AllPorts,
+    stopping: &impl Fn() -> bool,
+    written: &impl Fn(usize, Phase),
+) {
+    let replaces_partitions = |at: &usize| {
+        let driver = pass.tables[*at].driver.as_ref().map(|driver| &driver.pass);
+        driver.is_some_and(|own| own.set.has_committed() && own.intent.terms.partitions.apply())
+    };
+    let (mut in_turn, together): (Vec<usize>, Vec<usize>) =
+        tables.iter().copied().partition(replaces_partitions);
+    in_turn.sort_unstable();
+    for group in [together.as_slice()].into_iter().chain(in_turn.chunks(1)) {
+        drive_together(pass, group, ports, stopping, written).await;
+    }
+}
+
+async fn drive_together(
     pass: &mut Pass,
     tables: &[usize],
     ports: &impl AllPorts,

@@ -222,7 +222,7 @@ pub(super) fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&V
     Ok(first.as_ref())
 }
 
-fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<StoredRecord>, Finding> {
+pub(super) fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<StoredRecord>, Finding> {
     agreed_row(root, read)?.map(StoredRecord::decode).transpose().map_err(|error| malformed(&error))
 }
 

@@ -47,6 +47,14 @@ pub struct Feed {
     pub(crate) zones: BTreeSet<String>,
     /// No other table, no clock and no order of inserts decides a value that the target has stored.
     pub(crate) is_repeatable: bool,
+    /// The view reads another table or a dictionary.
+    pub(crate) looks_up: bool,
+    /// The view's result columns that only its source decides, each as SQL over the source's columns.
+    pub(crate) origins: BTreeMap<String, String>,
+    /// The new table's columns whose values depend on the order of the inserts.
+    pub(crate) unordered: Vec<String>,
+    /// The source's sorting key has `DESC`, after which its primary index loses rows of a range.
+    pub has_descending_key: bool,
 }
 
 /// What merges do to the rows of a view's source table.

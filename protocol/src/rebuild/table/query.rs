@@ -42,6 +42,12 @@ impl Query {
     pub fn over(&self, rows: &str) -> String {
         self.0.join(&format!("({rows})"))
     }
+
+    /// The same query with the subquery `rows` in place of a table that it joins.
+    #[must_use]
+    pub fn joining(&self, table: &TableName, rows: &str) -> Self {
+        Self(self.0.iter().map(|piece| Self::around(piece, table).over(rows)).collect())
+    }
 }
 
 /// The SELECT in the CREATE of a view.

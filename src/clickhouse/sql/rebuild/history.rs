@@ -16,7 +16,7 @@ use publication_protocol::rebuild::method::history::{Difference, History, Measur
 use std::ops::Range;
 
 /// A row that expires this soon may be gone from one of the tables.
-const EXPIRY_MARGIN_SECONDS: u64 = 3_600;
+pub(super) const EXPIRY_MARGIN_SECONDS: u64 = 3_600;
 /// A source row that expires this soon may have outlived other rows of its key. A TTL on a Date moves once a day.
 const EXPIRING_SECONDS: u64 = 86_400;
 
@@ -97,31 +97,58 @@ pub(in crate::clickhouse) fn differing_keys(
 }
 
 /// A value is compared by its text, because the two tables may give it different types.
-fn measures(history: &History, sql: fn(&Measure) -> &str) -> String {
+pub(super) fn measures(history: &History, sql: fn(&Measure) -> &str) -> String {
     let totals = history.totals.iter().map(sql).enumerate();
     let values = history.values.iter().map(sql).enumerate();
     let totals = totals.map(|(at, total)| format!(", toFloat64(ifNull({total}, 0)) AS __our_total{at}"));
     totals.chain(values.map(|(at, value)| format!(", toString(tuple({value})) AS __our_value{at}"))).collect()
 }
 
-/// Over the sides of one key.
+/// Conditions over the sides of one key.
+pub(super) struct Tests {
+    /// Merges would leave a row of that side.
+    pub(super) has_values: Both<String>,
+    /// Some total is lower on the new side.
+    pub(super) shrunk: String,
+    pub(super) grown: String,
+    /// One for each value.
+    pub(super) unequal: Vec<String>,
+}
+
+impl Tests {
+    pub(super) fn of(history: &History) -> Self {
+        let of_sides = |column: String| {
+            Both { old: "old", new: "new" }.map(|side| format!("anyIf({column}, __our_side = '{side}')"))
+        };
+        let any = |first: bool, test: &dyn Fn(Both<String>, u32) -> String| {
+            let totals = history.totals.iter().enumerate();
+            let each = totals.map(|(at, total)| {
+                format!(" OR {}", test(of_sides(format!("__our_total{at}")), total.error))
+            });
+            format!("{first}{}", String::from_iter(each))
+        };
+        let values = history.values.iter().enumerate();
+        Self {
+            has_values: Both {
+                old: any(!history.drops_zeros, &|total, _| format!("{} != 0", total.old)),
+                new: any(!history.drops_zeros, &|total, _| format!("{} != 0", total.new)),
+            },
+            shrunk: any(false, &|Both { old, new }, error| {
+                format!("{new} < {old} - abs({old}) * {error} / 1e6")
+            }),
+            grown: any(false, &|Both { old, new }, error| {
+                format!("{new} > {old} + abs({old}) * {error} / 1e6")
+            }),
+            unequal: values
+                .map(|(at, value)| are_unequal(&of_sides(format!("__our_value{at}")), value.error))
+                .collect(),
+        }
+    }
+}
+
 fn differs(history: &History, difference: Difference) -> String {
-    let of_sides = |column: String| {
-        Both { old: "old", new: "new" }.map(|side| format!("anyIf({column}, __our_side = '{side}')"))
-    };
-    let mut has_values = vec![(!history.drops_zeros).to_string()];
-    let [mut shrunk, mut grown, mut unequal] = [(); 3].map(|()| vec!["0".to_owned()]);
-    for (at, Measure { error, .. }) in history.totals.iter().enumerate() {
-        let Both { old, new } = of_sides(format!("__our_total{at}"));
-        has_values.push(format!("{old} != 0"));
-        shrunk.push(format!("{new} < {old} - abs({old}) * {error} / 1e6"));
-        grown.push(format!("{new} > {old} + abs({old}) * {error} / 1e6"));
-    }
-    for (at, Measure { error, .. }) in history.values.iter().enumerate() {
-        unequal.push(are_unequal(&of_sides(format!("__our_value{at}")), *error));
-    }
-    let [has_values, shrunk, grown, unequal] =
-        [has_values, shrunk, grown, unequal].map(|any| any.join(" OR "));
+    let Tests { has_values: Both { old: has_values, .. }, shrunk, grown, unequal } = Tests::of(history);
+    let unequal = [vec!["0".to_owned()], unequal].concat().join(" OR ");
     let (is_settled, is_computed) = ("min(__our_is_settled)", "max(__our_side = 'new')");
     match difference {
         Difference::Expiring => "max(__our_side = 'expiring')".to_owned(),

@@ -17,6 +17,7 @@ pub(in crate::clickhouse) mod past;
 mod pieces;
 pub(in crate::clickhouse) mod questions;
 pub(in crate::clickhouse) mod ranges;
+pub(in crate::clickhouse) mod rollup;
 pub(in crate::clickhouse) mod rows;
 mod shards;
 mod source;

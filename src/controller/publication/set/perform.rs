@@ -4,10 +4,10 @@ use super::{SetInput, status};
 use crate::clickhouse::{Authority, DistributedDdl, ReplicaCatalog};
 use crate::cluster_access::credentials::connect;
 use crate::controller::aftermath::withhold_success;
-use crate::controller::publication::Context;
 use crate::controller::publication::owners::is_gone;
 use crate::controller::publication::perform::{account_for, hold, last_write, request, settle, start_checks};
 use crate::controller::publication::resolve::{Operation, Resolved};
+use crate::controller::publication::{Context, rollups};
 use crate::environment::{System, kube_now, now};
 use crate::kubernetes::writes::apply_status_over;
 use crate::telemetry::metered::Metered;
@@ -77,7 +77,9 @@ async fn attempt(
         environment: &System,
     };
     let tables = || set.tables.iter().zip(operations.iter().copied());
-    let requests = tables().map(|(table, operation)| request(table, operation, &ctx.delay_rounds)).collect();
+    let mut requests =
+        Vec::from_iter(tables().map(|(table, operation)| request(table, operation, &ctx.delay_rounds)));
+    rollups::inform(&set.whole, ctx, first, &mut requests[0].intent.terms.rollups);
     let written = |at: usize, phase: Phase| {
         let table = set.object.spec.tables.get(at).map(crate::api::SetTable::name);
         tracing::info!(
@@ -90,9 +92,9 @@ async fn attempt(
 
     metrics.scanned(ddl.scans());
     control.judge(|writes| last_write(&conclusion.set.report, writes == conclusion.writes));
+    let mut all_stale = rollups::after_pass(&set.whole, ctx, &connection, &mut conclusion.set).await;
     let whole = &mut conclusion.set.report;
     let may_wait = !set.whole.object.is_deleted() && !matches!(whole.end, End::Failed | End::Gone);
-    let mut all_stale = Vec::new();
     for ((table, operation), conclusion) in tables().zip(&mut conclusion.tables) {
         let stale = settle(table, ctx, &connection, conclusion, may_wait).await;
         all_stale.extend(stale.iter().cloned());

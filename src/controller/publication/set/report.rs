@@ -3,7 +3,7 @@
 use super::{SetInput, status};
 use crate::controller::publication::report::{facts, is_no_news};
 use crate::controller::publication::resolve::Resolved;
-use crate::controller::publication::{Context, events, gate};
+use crate::controller::publication::{Context, events, gate, rollups};
 use crate::environment::kube_now;
 use crate::kubernetes::writes::apply_status_over;
 use publication_protocol::driver::Report;
@@ -19,7 +19,9 @@ pub(super) async fn report(
     if resolved.iter().any(|resolved| is_no_news(&set.whole, resolved, &conclusion.set)) {
         return Ok(());
     }
-    write(set, ctx, resolved, conclusion).await
+    write(set, ctx, resolved, conclusion).await?;
+    rollups::start(&set.whole, ctx, resolved.first(), &conclusion.set);
+    Ok(())
 }
 
 /// Writes the status if it says something new.
@@ -34,7 +36,8 @@ pub(super) async fn write(
     let of_tables: Vec<_> =
         tables().enumerate().map(|(at, (table, concluded))| facts(table, intent(at), concluded)).collect();
     let whole = facts(&set.whole, None, &conclusion.set);
-    let new = status::project(&set.object, &whole, &of_tables, conclusion.approval_digest, &kube_now());
+    let mut new = status::project(&set.object, &whole, &of_tables, conclusion.approval_digest, &kube_now());
+    new.rollups = ctx.rollup_runs.listed(&set.whole.uid, &conclusion.set.rollups).unwrap_or(new.rollups);
     let changed = set.object.status.as_ref() != Some(&new);
     let mut written = Ok(());
     if changed {

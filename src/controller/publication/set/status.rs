@@ -126,6 +126,7 @@ fn assembled(
         dispatch_time: rows().filter_map(|row| row.dispatch_time.clone()).min(),
         completion_time: summary.completion_time,
         conditions: summary.conditions,
+        rollups: summary.rollups,
         tables,
     }
 }

@@ -13,6 +13,7 @@ use super::{BACKOFF_DOUBLINGS_MAX, End, Held, Pass, PortAnswer, PortCall, Requeu
 use crate::admission::checks::Audit;
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::retention::is_emptied;
+use crate::admission::rollups::Link;
 use crate::driver::examination::{Answer, Examination, Examined, Facts, Purpose, Read, Topic, admission};
 use crate::driver::ports::ExtraReads;
 use crate::driver::publication::in_set::guest;
@@ -24,6 +25,7 @@ use crate::types::finding::{Finding, Severity};
 use crate::types::limits::STALLED_REOBSERVE_MS;
 use crate::types::rule::Rule;
 use first_look::FirstLook;
+use std::collections::BTreeSet;
 
 /// Up to 9 minutes. Nothing tells the operator that an author has corrected the table, which most do soon or never.
 const BLOCKED_DOUBLINGS_MAX: u32 = 11;
@@ -42,6 +44,8 @@ pub(crate) struct Admission {
     pub(crate) guests: Vec<TableName>,
     /// H-2: the operation has completed, and another has taken the record since.
     pub(crate) listed: Option<Box<crate::driver::recreated::Listed>>,
+    /// The ways from the target to the rollups that follow it (Z-1).
+    pub(crate) links: BTreeSet<Link>,
     /// The tables that the target will refer to.
     pub(crate) parents: Vec<TableName>,
     /// The replicas that a rollback goes without.
@@ -188,6 +192,7 @@ fn keep(pass: &mut Pass, found: &mut Examined, objection: Option<&(Topic, Vec<Fi
     if let Some(holds_up_others) = objection.map_or(Some(true), holds_up_others) {
         pass.report.converged = holds_up_others;
     }
+    kept.links = std::mem::take(&mut found.links);
     if let Some(audit) = &found.audit {
         kept.audit = Some(Box::new(audit.clone()));
     }

@@ -274,7 +274,8 @@ pub(crate) fn before_taking(
     bound: &Admitted,
 ) -> Option<Then> {
     if pass.set.stage == SetStage::Alone {
-        return (!pass.guests().is_empty()).then(|| leave_to_set(pass));
+        let has_company = !pass.guests().is_empty() || !pass.admission.links.is_empty();
+        return has_company.then(|| leave_to_set(pass));
     }
     let gate = if pass.admission.final_name.is_some() { Gate::Staging } else { Gate::Admitted };
     (!pass.set.open.contains(&gate)).then(|| Stopped::at(gate, Pending::Take(stored.cloned(), bound.clone())))

@@ -1,10 +1,12 @@
 //! The last decision of a pass: what becomes of the object, also when the record could not be read.
 
 use crate::admission::checks::Audit;
+use crate::admission::rollups::Job;
 use crate::driver::publication::{
     End, ObjectState, Progress, Report, Requeue, RetryStatus, SetConflicts, WaitedFor,
 };
 use crate::record::Extension;
+use crate::sql::parse::TableName;
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
@@ -37,6 +39,22 @@ pub struct Conclusion {
     pub conflicts: SetConflicts,
     /// H-2: what the record says of a completed operation that no longer holds it.
     pub listed: Option<Box<crate::driver::recreated::Listed>>,
+    pub rollups: Following,
+}
+
+/// What a pass says of the rollups that follow the publication (Z-2).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Following {
+    /// The caller starts this job once the status shows its candidates.
+    pub job: Option<Box<Job>>,
+    /// The pass has got the result of a job.
+    pub has_result: bool,
+    /// Why that result can no longer be used.
+    pub outdated: Option<Finding>,
+    /// That result is being published, so other publications of these rollups should go on waiting.
+    pub is_in_use: bool,
+    /// How the pass has ended for each rollup.
+    pub tables: Vec<(TableName, Conclusion)>,
 }
 
 impl Conclusion {
@@ -53,6 +71,7 @@ impl Conclusion {
             retry: object.retry.clone(),
             conflicts: SetConflicts::default(),
             listed: None,
+            rollups: Following::default(),
         };
         conclusion.let_undispatched_go(object);
         conclusion.wait_for_membership(object);

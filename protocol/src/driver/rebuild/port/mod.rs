@@ -2,9 +2,11 @@
 //! step takes only those that it uses as bounds. A call that gets a list asks its servers at the same time, and answers in that order.
 
 mod queries;
+mod rollups;
 mod statements;
 
 pub use queries::*;
+pub use rollups::*;
 pub use statements::*;
 
 use super::view::View;

@@ -1,8 +1,10 @@
 //! The statements that a rebuild sends.
 
 use super::queries::{Deletion, Effort};
+use super::rollups::Filling;
 use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::method::Method;
+use crate::rebuild::rollup::Scope;
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::identity::ServerUuid;
@@ -47,6 +49,12 @@ pub enum Statement {
         method: Box<Method>,
         change: Change,
         until_seconds: u64,
+    },
+    /// Inserts into the candidate of a rollup (Z-3).
+    Fill {
+        scope: Box<Scope>,
+        candidate: TableName,
+        rows: Filling,
     },
     /// It acts on one replica (Y-19).
     Move {

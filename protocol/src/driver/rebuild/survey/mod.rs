@@ -7,6 +7,7 @@ mod expiry;
 mod filter;
 mod losses;
 mod outlook;
+mod rollup;
 mod scene;
 mod servers;
 mod trial;
@@ -51,6 +52,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use variants::{CopyChecks, Found};
 use writers::Writers;
 
+pub(super) use rollup::{SurveyedRollup, survey_rollup};
 pub(super) use variants::check_copies;
 
 /// The record has an entry for each partition of each shard.

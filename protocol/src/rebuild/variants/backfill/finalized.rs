@@ -14,6 +14,7 @@ use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::{identifier, literal};
 use crate::sql::table::column::Column;
 use crate::sql::values::canonical;
+use std::collections::BTreeSet;
 
 /// How far two computations of the same value may differ, in parts per million: for Float32, Float64 and estimates such as `uniq`.
 const FLOAT32_ERROR: u32 = 1_000;
@@ -36,10 +37,16 @@ const BY_ORDER: [&str; 6] = ["any", "first_value", "last_value", "array_agg", "g
 const SETS: [&str; 3] = ["groupuniqarray", "grouparrayintersect", "topk"];
 
 /// `counts_rows` says that each source row gives its own rows of a plain table, however the inserts were split.
-pub(super) fn values(mapping: &Mapping, views: &[Method], key: &[Value], counts_rows: bool) -> Vec<Measure> {
+pub(super) fn values(
+    mapping: &Mapping,
+    views: &[Method],
+    key: &[Value],
+    counts_rows: bool,
+    left_out: &BTreeSet<String>,
+) -> Vec<Measure> {
     let Mapping { old, new, .. } = mapping;
     let (mut values, mut uncombined) = (Vec::new(), Vec::new());
-    for column in new.stored_columns() {
+    for column in new.stored_columns().into_iter().filter(|column| !left_out.contains(&column.name)) {
         let origin = mapping.origin(column).or(old.column(&column.name).filter(|own| own.is_stored()));
         let is_key = key.iter().any(|element| bare(&element.new).as_ref() == Some(&column.name));
         let Some(origin) = origin.filter(|_| !is_key) else { continue };
@@ -80,6 +87,14 @@ pub(super) fn values(mapping: &Mapping, views: &[Method], key: &[Value], counts_
         })));
     }
     values
+}
+
+/// An aggregate that is true if different rows have the highest version of a key in this ReplacingMergeTree.
+pub(crate) fn tie(table: &Side, left_out: &BTreeSet<String>) -> String {
+    let mut columns = table.stored_columns();
+    columns.retain(|column| !left_out.contains(&column.name));
+    let (row, version) = (hash(&columns), table.version().map_or("0", |name| name));
+    format!("max(({version}, {row})).2 != bitNot(max(({version}, bitNot({row}))).2)")
 }
 
 fn exact(value: Value) -> Measure {

@@ -25,12 +25,27 @@ impl History {
         refused: BTreeSet<Difference>,
         is_repeatable: bool,
     ) -> Self {
+        let history = Self::without(mapping, views, kept, refused, &BTreeSet::new(), &BTreeSet::new());
+        Self { follows_the_log: is_repeatable && history.follows_the_log, ..history }
+    }
+
+    /// The same without the columns in `left_out`. Those in `without_values` count only in keys and totals.
+    pub(crate) fn without(
+        mapping: &Mapping,
+        views: &[Method],
+        kept: &Partitions,
+        refused: BTreeSet<Difference>,
+        left_out: &BTreeSet<String>,
+        without_values: &BTreeSet<String>,
+    ) -> Self {
         let Mapping { old, new, .. } = mapping;
         let feeds = Vec::from_iter(views.iter().filter_map(|it| it.feed()));
         let relates_rows = feeds.iter().any(|it| it.relates_rows);
         let counts_rows = !new.merges_rows() && !relates_rows && !feeds.iter().any(|it| it.groups_rows);
         let (mut totals, mut has_sum) = (Vec::new(), counts_rows);
-        for column in new.columns.iter().filter(|it| mapping.origin(it).is_some()) {
+        for column in
+            new.columns.iter().filter(|it| mapping.origin(it).is_some() && !left_out.contains(&it.name))
+        {
             let splits = splits_of(views, column);
             let is_version = new.version().and_then(|it| bare(it)).as_ref() == Some(&column.name);
             let is_stamped = feeds.iter().any(|it| it.stamped.contains(&column.name));
@@ -61,6 +76,7 @@ impl History {
         let is_key = |it: &Value| {
             (!new.merges_rows() || new.follows_from(&it.new, &new.identity()))
                 && !depends_on_the_split(views, &it.new)
+                && reads(&it.new, &new.columns).iter().all(|column| !left_out.contains(&column.name))
         };
         let on_old =
             |it: &Expiry| Expiry { at: mapping.on_old(&it.at), condition: mapping.on_old(&it.condition) };
@@ -73,7 +89,7 @@ impl History {
         let new_expiry = old.expiry.iter().filter_map(on_new).chain(new.expiry.clone());
         Self {
             values: if compares_values {
-                finalized::values(mapping, views, &key, counts_rows)
+                finalized::values(mapping, views, &key, counts_rows, &(left_out | without_values))
             } else {
                 Vec::new()
             },
@@ -85,7 +101,7 @@ impl History {
             totals,
             refused,
             // No log shows what a TTL deletes, and without a sum the comparison takes that for added rows.
-            follows_the_log: is_repeatable && (has_sum || feeds.iter().all(|feed| feed.expiry.is_empty())),
+            follows_the_log: has_sum || feeds.iter().all(|feed| feed.expiry.is_empty()),
         }
     }
 }
@@ -98,7 +114,7 @@ pub(super) fn splits_of<'a>(views: &'a [Method], column: &Column) -> Vec<&'a Spl
 }
 
 /// Whether an expression over the candidate's columns reads an aggregate of one of these views, or the time of an insert.
-pub(super) fn depends_on_the_split(views: &[Method], expression: &str) -> bool {
+pub(crate) fn depends_on_the_split(views: &[Method], expression: &str) -> bool {
     views.iter().flat_map(Method::feeds).any(|(Method { mapping, .. }, feed)| {
         reads(&mapping.on_old(expression), &mapping.old.columns)
             .iter()

@@ -7,12 +7,17 @@ mod columns;
 mod finalized;
 mod grouping;
 mod history;
+mod origins;
 mod overflow;
 mod select;
 mod source;
 #[cfg(test)]
 mod tests;
 mod values;
+
+pub(crate) use finalized::tie;
+pub(crate) use history::depends_on_the_split;
+pub(crate) use values::has_lookup;
 
 use crate::observation::rebuild::Table;
 use crate::rebuild::candidate::mapping::{Inserted, Mapping, Source};
@@ -40,7 +45,6 @@ use crate::types::finding::Finding;
 use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use grouping::Grouping;
-use history::depends_on_the_split;
 use select::Select;
 use source::Reading;
 use std::collections::BTreeSet;
@@ -257,10 +261,14 @@ impl Backfill<'_> {
             functions: functions(view.text, !clock_results.is_empty(), &mapping, &computed),
             zones: view.zones.clone(),
             is_repeatable: true,
+            looks_up: joins || values::looks_up(view.text, source),
+            origins: origins::origins(select, source, &view.output),
+            unordered: values::unordered(&reading),
+            has_descending_key: !source.descending.is_empty(),
         };
         let mut replaced = new.stored_columns();
         replaced.retain(|column| self.replaced.contains(&column.name));
-        feed.is_repeatable = values::changes(view.text, &reading, &feed, &replaced).is_empty();
+        feed.is_repeatable = values::changes(&mapping, &feed, &replaced).is_empty();
         let sharding = view.through.as_ref().map(|(_, it)| it.clone()).filter(|it| it.weights.len() > 1);
         self.refusals.extend(overflow::objection(&tokens, select).map(|why| refused(name, why)));
         self.check_columns(view, &mapping, &feed);
@@ -341,7 +349,7 @@ impl Backfill<'_> {
             );
             self.risks(&feed.view, Risk::RecomputedValues, &why);
         }
-        let mut warnings = values::changes(view.text, reading, feed, &new.stored_columns());
+        let mut warnings = values::changes(reading.mapping, feed, &new.stored_columns());
         for Column { name, .. } in view.output.iter().filter(|it| grouping.rounds(it, source)) {
             let cause = format!(
                 "a view cuts the fraction off each insert's sum in {name}, and the backfill off larger sums, so it can give more"

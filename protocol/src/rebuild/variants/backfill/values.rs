@@ -1,6 +1,7 @@
 //! Finds why a backfill may give the target's rows other values than they have, although the source has lost nothing (Y-12).
 
 use super::source::Reading;
+use crate::rebuild::candidate::mapping::Mapping;
 use crate::rebuild::method::feed::Feed;
 use crate::rebuild::table::aggregates::plain;
 use crate::rebuild::table::expression::reads;
@@ -27,27 +28,34 @@ const BY_ORDER: [&str; 10] = [
     "groupconcat",
 ];
 
-/// Gives each cause that can change one of these columns of the new table. `text` is the view's query.
-pub(super) fn changes(text: &str, reading: &Reading<'_>, feed: &Feed, columns: &[&Column]) -> Vec<String> {
-    let Reading { source, mapping, .. } = reading;
+/// Gives each cause that can change one of these columns of the new table.
+pub(super) fn changes(mapping: &Mapping, feed: &Feed, columns: &[&Column]) -> Vec<String> {
     let named = |cause: &str, is_changed: &dyn Fn(&Column) -> bool| {
         let names = Vec::from_iter(columns.iter().filter(|it| is_changed(it)).map(|it| it.name.as_str()));
         (!names.is_empty()).then(|| format!("{cause} {}", names.join(", ")))
     };
-    let looks_up =
-        !feed.lookups.is_empty() || reads_another_table(text, &source.name) || calls_a_lookup(text, source);
     let all = [
-        looks_up
+        feed.looks_up
             .then(|| "a JOIN, a subquery or a dictionary gives today's values, also for old rows".to_owned()),
         named("a dictionary gives today's values to the default of", &|it| {
             has_lookup(&mapping.on_old(&identifier(&it.name)))
         }),
         named(STAMPS, &|it| feed.stamped.contains(&it.name)),
         named("the order of the inserts is unknown, and decides the value of", &|it| {
-            depends_on_the_order(reading, it)
+            feed.unordered.contains(&it.name)
         }),
     ];
     all.into_iter().flatten().collect()
+}
+
+/// Whether the text of the view's query shows that it reads another table or a dictionary.
+pub(super) fn looks_up(text: &str, source: &Side) -> bool {
+    reads_another_table(text, &source.name) || calls_a_lookup(text, source)
+}
+
+pub(super) fn unordered(reading: &Reading<'_>) -> Vec<String> {
+    let columns = reading.mapping.new.stored_columns().into_iter();
+    columns.filter(|column| depends_on_the_order(reading, column)).map(|column| column.name.clone()).collect()
 }
 
 /// Whether FROM, JOIN or IN is followed by a table other than the source. This also finds a table that the operator's user cannot see.
@@ -64,12 +72,12 @@ fn reads_another_table(text: &str, source: &TableName) -> bool {
     })
 }
 
-fn has_lookup(expression: &str) -> bool {
+pub(crate) fn has_lookup(expression: &str) -> bool {
     functions(expression).iter().any(|it| LOOKUPS.iter().any(|start| it.to_lowercase().starts_with(start)))
 }
 
 /// Whether the query calls a lookup, also through the ALIAS columns of its source.
-fn calls_a_lookup(text: &str, source: &Side) -> bool {
+pub(super) fn calls_a_lookup(text: &str, source: &Side) -> bool {
     let (mut open, mut followed) = (vec![text], Vec::new());
     while let Some(expression) = open.pop() {
         if has_lookup(expression) {

@@ -8,7 +8,6 @@ use crate::driver::rebuild::port::{ChecksumOf, Description, Queries, Rows, Table
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
 use crate::driver::rebuild::survey::scene::{Scene, listed};
-use crate::driver::rebuild::survey::writers::Writers;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunks::chunk::{Chunk, Ranges};
@@ -96,9 +95,10 @@ fn route(
 }
 
 /// Adds the views to the method, and what stands against them to the refusals. It gives the digests of their shardings.
-pub(super) async fn extend(
+/// `zones_of` gives the time zones of the inserts that fire a view.
+pub(in crate::driver::rebuild::survey) async fn add_views(
     scene: &Scene<'_, impl Tables + Rows>,
-    writers: &Writers<'_>,
+    zones_of: impl Fn(&TableName) -> BTreeSet<String>,
     lookups: &[TableName],
     described: &Description,
     method: &mut Method,
@@ -121,7 +121,7 @@ pub(super) async fn extend(
     };
     let (mut views, mut distributed) = (Vec::new(), described.others.iter().skip(routes.len()));
     for (route, structure) in routes.iter().zip(&described.others) {
-        let mut zones = writers.zones_of(&route.view, &scene.inlets);
+        let mut zones = zones_of(&route.view);
         zones.extend(own_zone.clone());
         let forwarded = route.through.as_ref().and_then(|_| distributed.next());
         match read_view(scene, route, structure, forwarded, zones).await {

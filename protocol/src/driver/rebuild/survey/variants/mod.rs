@@ -7,7 +7,7 @@ mod rebalance;
 mod replicate;
 
 pub(super) use crate::rebuild::variants::backfill::all_at_once;
-pub(super) use backfill::{lookups, refusals_of_views, routes};
+pub(super) use backfill::{add_views, lookups, refusals_of_views, routes};
 pub(super) use replicate::CopyChecks;
 pub(in crate::driver::rebuild) use replicate::check_copies;
 
@@ -41,7 +41,8 @@ pub(super) async fn extend(
 ) -> Result<Flow<StoredViews, StoredSharding>, Finding> {
     let origin = match &scene.flow.origin {
         Origin::Views(views) => {
-            let shardings = backfill::extend(scene, writers, lookups, described, method, refusals).await?;
+            let zones = |view: &TableName| writers.zones_of(view, &scene.inlets);
+            let shardings = add_views(scene, zones, lookups, described, method, refusals).await?;
             Origin::Views(StoredViews { shardings, ..views.clone() })
         }
         Origin::Copies if replicate::extend(scene, storage, method).await? => Origin::Copies,
