@@ -115,6 +115,25 @@ impl<'a> Located<'a> {
         Ok(self.side(&chosen, true))
     }
 
+    /// Gives the table on the servers of another side, once each of them has caught up.
+    pub(super) async fn beside(&self, other: &Side<'_>) -> Result<Side<'a>> {
+        let shown = self.table().shown();
+        let on = |server: &Server| self.held.iter().find(|it| it.server.id == server.id);
+        let chosen: Option<Vec<_>> = other.servers.iter().map(on).collect();
+        let chosen = chosen.ok_or_else(|| {
+            Refused(format!("{shown} is not on all servers that have {}", other.table.shown()))
+        })?;
+        if self.held.iter().all(|it| it.table.is_replicated) && !self.site.reach.is_local {
+            let are_current = |all: &BTreeMap<u64, (Backlog, bool)>| {
+                chosen.iter().all(|it| all.get(&it.server.id).is_some_and(|(_, is_current)| *is_current))
+            };
+            if !are_current(&self.caught_up(are_current).await?) {
+                return Err(Refused(format!("a replica of {shown} is behind. See system.replication_queue")));
+            }
+        }
+        Ok(self.side(&chosen, other.is_routed))
+    }
+
     /// Pairs the first replica of each shard with each of the others. A side is only an address if that server lacks the table.
     pub(super) async fn replicas(&self) -> Result<Vec<Pair<std::result::Result<Side<'a>, String>>>> {
         let shown = self.table().shown();

@@ -5,7 +5,7 @@
 //! buckets that differ, and a third fetches the rows that only one side has. A difference counts only if both find it.
 //!
 //! `rules/` decides and writes the SQL. Of the files that ask servers, `locate` finds a table on them, `side` reads it, and `compare`
-//! orders the reads. `partition` compares a copy with its source, for `import`.
+//! orders the reads. `partition` compares a copy with its source, for `import`, and `views` a rollup with its views.
 
 mod compare;
 mod database;
@@ -15,11 +15,12 @@ mod report;
 mod rules;
 mod side;
 mod spool;
+mod views;
 
 use crate::author::{Result, Site};
 pub(crate) use database::left_out;
 pub(crate) use partition::{Comparison, Partitions, Readable, Selection};
-pub(crate) use report::{Report, RowReport, SideReport, TableReport, Verdict};
+pub(crate) use report::{KeysReport, Report, RollupReport, RowReport, SideReport, TableReport, Verdict};
 pub(crate) use rules::filter::Filter;
 pub(crate) use rules::pair::Pair;
 pub(crate) use rules::plan::Options;
@@ -40,6 +41,9 @@ pub(crate) enum Subject {
     Retained(TableName),
     ReplicasOfTable(TableName),
     ReplicasOfDatabase(String),
+    /// A table is compared with the materialized views that write to it.
+    ViewsOfTable(TableName),
+    ViewsOfDatabase(String),
 }
 
 /// Compares the subject. `tell` gets a table's name and the step that begins, for a display of progress.
@@ -59,6 +63,7 @@ pub(crate) async fn run(
         .tables
         .iter()
         .map(|it| it.verdict)
+        .chain(report.rollups.iter().map(|it| it.verdict))
         .chain(report.could_not_tell.iter().map(|_| Verdict::CouldNotTell));
     report.verdict = verdicts.max().unwrap_or(Verdict::CouldNotTell);
     report
@@ -80,6 +85,8 @@ impl<'a> Run<'a> {
             Subject::Databases(names) => self.databases(names.each()).await?,
             Subject::Retained(target) => self.retained(target).await?,
             Subject::ReplicasOfTable(name) => self.replicas(name).await,
+            Subject::ViewsOfTable(name) => return self.views(&name.database, Some(name)).await,
+            Subject::ViewsOfDatabase(database) => return self.views(database, None).await,
             Subject::ReplicasOfDatabase(database) => {
                 let contents = database::contents(self.sites.right, database).await?;
                 self.report.warnings.extend(left_out(&contents.beside_targets));
@@ -95,6 +102,29 @@ impl<'a> Run<'a> {
         } else {
             Ok(())
         }
+    }
+
+    /// Compares one rollup, or else all of the database.
+    async fn views(&mut self, database: &str, only: Option<&TableName>) -> Result<()> {
+        let site = self.sites.right;
+        let graph = views::Graph::read(site, database).await?;
+        let mut names = Vec::from_iter(only.map(|name| graph.stored_in(name)));
+        if only.is_none() {
+            let rollups = graph.writers.keys().filter(|name| name.database == database);
+            let rollups = BTreeSet::from_iter(rollups.map(|name| name.table.clone()));
+            let unskipped = self.unskipped(&rollups, &[&database::contents(site, database).await?])?;
+            names.extend(
+                unskipped.into_iter().map(|table| TableName { database: database.to_owned(), table }),
+            );
+        }
+        for name in &names {
+            (self.tell)(&format!("{}: running its views", named(name).table));
+            self.report.rollups.push(views::compare(site, &graph, name, self.options).await);
+        }
+        if names.is_empty() {
+            return Err(Refused(format!("no materialized view writes to a table of {database} on inserts")));
+        }
+        Ok(())
     }
 
     async fn databases(&mut self, databases: Pair<&String>) -> Result<()> {

@@ -2,6 +2,8 @@
 
 use super::rules::pair::Pair;
 use crate::author::Error;
+use publication_protocol::rebuild::rollup::{Mismatch, Mismatches};
+use publication_protocol::sql::parse::TableName;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -19,6 +21,8 @@ pub(crate) enum Verdict {
 pub(crate) struct Report {
     pub verdict: Verdict,
     pub tables: Vec<TableReport>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rollups: Vec<RollupReport>,
     /// These objects of a database store no rows. Each name has its engine.
     pub not_compared: BTreeMap<String, String>,
     /// These reasons concern no single table.
@@ -106,4 +110,45 @@ pub(crate) struct RowReport {
     pub changed_columns: Vec<String>,
     /// This many equal rows differ in this way.
     pub times: u64,
+}
+
+/// How a table compares with the materialized views that write to it.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct RollupReport {
+    pub verdict: Verdict,
+    pub table: String,
+    pub views: Vec<String>,
+    pub differences: Vec<KeysReport>,
+    /// These keys differ because a TTL has deleted rows of a source.
+    pub history: Vec<KeysReport>,
+    /// So many keys differed in another way at the second read.
+    pub changing_keys: u64,
+    pub could_not_tell: Vec<String>,
+    #[serde(skip)]
+    pub name: TableName,
+    /// A view reads a dictionary or a further table.
+    #[serde(skip)]
+    pub looks_up: bool,
+}
+
+/// The keys of one partition that differ in one way.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct KeysReport {
+    pub partition: String,
+    pub difference: Mismatch,
+    pub keys: u64,
+    /// Some of them, as text.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub samples: Vec<String>,
+}
+
+impl KeysReport {
+    pub(super) fn of(Mismatches { partition, kind, keys, samples }: Mismatches, shown: usize) -> Self {
+        let mut samples = Vec::from_iter(samples.into_iter().map(|sample| sample.key));
+        samples.sort();
+        samples.truncate(shown);
+        Self { partition, difference: kind, keys, samples }
+    }
 }

@@ -4,7 +4,7 @@ use super::Result;
 use super::rules::sql::{Select, qualified};
 use super::rules::table::{Column, Merging, Table};
 use crate::author::Error::{self, Refused, Unavailable};
-use crate::author::{Cluster, SERVER, Server, Site, hiding};
+use crate::author::{Cluster, SERVER, Server, Site, hiding, on_each_replica};
 use futures::TryFutureExt;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::table::class::EngineClass;
@@ -17,6 +17,8 @@ use std::rc::Rc;
 const COUNTS_MAX: usize = 3;
 const IS_NO_PATCH: &str = "NOT startsWith(partition_id, 'patch-')";
 const SPILLING: &str = "max_bytes_before_external_group_by = 268435456";
+/// An empty insert runs no view, and merges never combine the rows of two partitions.
+const RUNNING_VIEWS: &str = "empty_result_for_aggregation_by_empty_set = 1, do_not_merge_across_partitions_select_final = 1, allow_custom_error_code_in_throwif = 1";
 const WORD_BYTES: usize = 8;
 
 #[derive(Clone)]
@@ -251,11 +253,31 @@ impl Side<'_> {
         Ok(row)
     }
 
-    pub(super) async fn rows<T: DeserializeOwned>(
+    pub(super) async fn rows<T: DeserializeOwned>(&self, select: Select, take: impl FnMut(T)) -> Result<()> {
+        self.read_rows(&self.sql_on(&self.servers, select), take).await
+    }
+
+    /// Runs a query with views on each of this side's servers, or on the server of the URL if it `reads_all_shards` by itself.
+    pub(super) async fn rows_of_views<T: DeserializeOwned>(
         &self,
-        select: Select,
-        mut take: impl FnMut(T),
-    ) -> Result<()> {
+        query: &str,
+        reads_all_shards: bool,
+    ) -> Result<Vec<T>> {
+        let settings = format!("{}, {RUNNING_VIEWS}, {SPILLING}", self.cluster.settings);
+        let mut sql = format!("{query} SETTINGS {settings}");
+        let is_remote = self.is_routed && !reads_all_shards && self.servers.iter().any(|it| !it.is_own);
+        if let Some(cluster) = self.cluster.name.as_ref().filter(|_| is_remote) {
+            self.cluster.check_is_whole()?;
+            let ids = Vec::from_iter(self.servers.iter().map(|it| it.id));
+            let chosen = format!("SELECT * FROM ({sql}) WHERE has(CAST({ids:?}, 'Array(UInt64)'), {SERVER})");
+            sql = format!("{} SETTINGS {settings}", on_each_replica(cluster, &chosen));
+        }
+        let mut rows = Vec::new();
+        self.read_rows(&sql, |row| rows.push(row)).await?;
+        Ok(rows)
+    }
+
+    async fn read_rows<T: DeserializeOwned>(&self, sql: &str, mut take: impl FnMut(T)) -> Result<()> {
         let (mut rest, mut count) = (Vec::new(), 0);
         let lines = |bytes: &[u8]| {
             rest.extend_from_slice(bytes);
@@ -267,8 +289,7 @@ impl Side<'_> {
             rest.drain(..whole);
             Ok(())
         };
-        let sql = format!("{} FORMAT JSONEachRow", self.sql_on(&self.servers, select));
-        let promised = self.download(&sql, lines).await?;
+        let promised = self.download(&format!("{sql} FORMAT JSONEachRow"), lines).await?;
         self.check_is_whole(&rest, count, promised)
     }
 
@@ -389,13 +410,13 @@ impl Side<'_> {
     }
 
     /// Gives the answers of this side's servers.
-    async fn ask<T: DeserializeOwned>(&self, select: &str) -> Result<BTreeMap<u64, Vec<T>>> {
+    pub(super) async fn ask<T: DeserializeOwned>(&self, select: &str) -> Result<BTreeMap<u64, Vec<T>>> {
         let mut answers = self.cluster.ask(select).await?;
         answers.retain(|id, _| self.servers.iter().any(|it| it.id == *id));
         Ok(answers)
     }
 
-    fn names(&self) -> String {
+    pub(super) fn names(&self) -> String {
         Vec::from_iter(self.stored_as.iter().map(|it| literal(it))).join(", ")
     }
 

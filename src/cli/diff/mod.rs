@@ -1,5 +1,6 @@
 //! The `diff` command tells whether two tables, or the tables of two databases, have the same rows.
 
+mod rollups;
 mod screen;
 mod subject;
 
@@ -33,7 +34,7 @@ pub(super) struct Args {
     /// The old table or view as DATABASE.TABLE, or a whole DATABASE. Put a name that has a dot in backticks.
     #[arg(value_name = "LEFT")]
     left: String,
-    /// The new one. Without it, LEFT is compared with itself as --retained, --replicas or --from-url says.
+    /// The new one. Without it, LEFT is compared with itself as --retained, --replicas, --views or --from-url says.
     #[arg(value_name = "RIGHT")]
     right: Option<String>,
     /// Compare the old table that a rebuild or a publication has kept with the live one.
@@ -42,6 +43,9 @@ pub(super) struct Args {
     /// Compare the replicas of each shard with each other.
     #[arg(long, conflicts_with_all = ["right", "local", "allow_new_rows"])]
     replicas: bool,
+    /// Compare a table, or each of a database, with what the materialized views that write to it give over their sources.
+    #[arg(long, conflicts_with_all = ["right", "retained", "replicas", "filter", "ignore_column", "key", "no_final", "allow_rounding"])]
+    views: bool,
     /// Compare only the rows that meet this condition, after FINAL.
     #[arg(long = "where", value_name = "SQL", value_parser = Filter::parse, allow_hyphen_values = true)]
     filter: Option<Filter>,
@@ -54,7 +58,7 @@ pub(super) struct Args {
     /// Pair rows by these columns, to tell changed rows from missing ones. Defaults to a sorting key that both sides have.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     key: Vec<String>,
-    /// Accept rows that only the right side has, as after a rebuild under inserts.
+    /// Accept rows that only the right side has, as after a rebuild under inserts. With --views, leave out the keys that change meanwhile.
     #[arg(long)]
     allow_new_rows: bool,
     /// Accept merged sums and averages of floats that differ by no more than rounding could cause.

@@ -18,14 +18,17 @@ pub(super) fn report(report: &Report) -> String {
     let (brief, others): (Vec<_>, Vec<_>) = report.tables.iter().partition(is_brief);
     let mut blocks = Vec::from_iter((!brief.is_empty()).then(|| equal(&brief)));
     blocks.extend(others.into_iter().map(table));
+    blocks.extend(report.rollups.iter().map(super::rollups::rollup));
     if !report.not_compared.is_empty() {
         let each = Vec::from_iter(
             report.not_compared.iter().map(|(name, engine)| format!("{} ({engine})", name_of(name))),
         );
         blocks.push(format!("Not compared, because they store no rows: {}.\n", each.join(", ")));
     }
-    if report.tables.len() > 1 {
-        let count = |verdict| report.tables.iter().filter(|it| it.verdict == verdict).count();
+    let verdicts =
+        report.tables.iter().map(|it| it.verdict).chain(report.rollups.iter().map(|it| it.verdict));
+    if verdicts.clone().count() > 1 {
+        let count = |verdict| verdicts.clone().filter(|it| *it == verdict).count();
         let [equal, different, unknown] =
             [Verdict::Equal, Verdict::Different, Verdict::CouldNotTell].map(count);
         blocks.push(format!("{equal} equal, {different} different, {unknown} could not tell.\n"));

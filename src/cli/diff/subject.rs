@@ -63,10 +63,9 @@ pub(super) fn of(args: &Args) -> Result<Subject, String> {
     let is_typed = |variable: &str, value: Option<&String>| {
         value.is_some() && std::env::var(variable).ok().as_ref() != value
     };
-    if (args.retained || args.replicas) && is_typed("CLICKHOUSE_FROM_URL", args.from.url()) {
-        return Err(
-            "--retained and --replicas compare within one cluster, so leave out --from-url".to_owned()
-        );
+    if (args.retained || args.replicas || args.views) && is_typed("CLICKHOUSE_FROM_URL", args.from.url()) {
+        return Err("--retained, --replicas and --views compare within one cluster, so leave out --from-url"
+            .to_owned());
     }
     match (&args.from.from_database, &mut left) {
         (Some(name), Name::Database(database) | Name::Table(TableName { database, .. }))
@@ -86,8 +85,10 @@ pub(super) fn of(args: &Args) -> Result<Subject, String> {
         }
         (_, Name::Table(name)) if args.replicas => Ok(Subject::ReplicasOfTable(name)),
         (_, Name::Database(name)) if args.replicas => Ok(Subject::ReplicasOfDatabase(name)),
+        (_, Name::Table(name)) if args.views => Ok(Subject::ViewsOfTable(name)),
+        (_, Name::Database(name)) if args.views => Ok(Subject::ViewsOfDatabase(name)),
         (left, right) if left == right && !has_other => Err(format!(
-            "name what {} is compared with: another name, --retained, --replicas or --from-url",
+            "name what {} is compared with: another name, --retained, --replicas, --views or --from-url",
             args.left
         )),
         (Name::Table(left), Name::Table(right)) => Ok(Subject::Tables(Pair { left, right })),
