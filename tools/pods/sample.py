@@ -1,4 +1,4 @@
-"""The table, the candidate and the rights that `make kind-up` offers for a first publication and a first rebuild."""
+"""The table, its rollup, the candidate and the rights that `make kind-up` offers for a first publication and a first rebuild."""
 
 import json
 import secrets
@@ -11,6 +11,8 @@ from kube import ROOT
 
 MANIFEST = Path("kind/orders.yaml")
 DEFINITION = "(id UInt64, day Date, amount UInt64) ENGINE = ReplicatedMergeTree PARTITION BY toYYYYMM(day) ORDER BY id"
+ROLLUP = "(day Date, orders UInt64, revenue UInt64) ENGINE = ReplicatedSummingMergeTree PARTITION BY toYYYYMM(day) ORDER BY day"
+VIEW = "SELECT day, count() AS orders, sum(amount) AS revenue FROM shop.orders GROUP BY day"
 LIVE_ROWS, CANDIDATE_ROWS = 1000, 1200
 
 
@@ -26,6 +28,9 @@ def prepare(bed: Bed) -> Path:
     """
     applied = {found["metadata"]["name"] for found in bed.get("clusterpublications", "-n", SPACE)["items"]}
     number = next(number for number in count(1) if f"orders-{number}" not in applied)
+    for kind, name, definition in (("TABLE", "orders", DEFINITION), ("TABLE", "daily_orders", ROLLUP),
+                                   ("MATERIALIZED VIEW", "daily_orders_view", f"TO shop.daily_orders AS {VIEW}")):
+        bed.members.sql("ch-0", f"CREATE {kind} IF NOT EXISTS shop.{name} ON CLUSTER main {definition}")
     create(bed, "orders", LIVE_ROWS)
     how_many = CANDIDATE_ROWS + 100 * (number - 1)
     create(bed, f"orders__pub_{number}", how_many)
@@ -39,13 +44,13 @@ def prepare(bed: Bed) -> Path:
 
 
 def allow_rebuilds(bed: Bed) -> None:
-    """Adds the user and the rights of `init --rebuilds --partitions`."""
+    """Adds the user and the rights of `init --rebuilds`."""
     password = secrets.token_hex(16)
     bed.members.everywhere(f"CREATE USER OR REPLACE rebuilder IDENTIFIED BY '{password}'")
     bed.secret("platform", "ch-rebuilder", username="rebuilder", password=password)
     user = [{"op": "add", "path": "/spec/access/0/rebuildUser", "value": {"secretRef": {"name": "ch-rebuilder"}}}]
     bed.kubectl("-n", "platform", "patch", "publicationcluster/analytics", "--type=json", "-p", json.dumps(user))
-    bed.grant("--partitions", "--rebuild-creates", "--backfill", "--rebalance")
+    bed.grant("--rollups", "--rebalance")
     bed.ready()
 
 

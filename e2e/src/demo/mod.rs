@@ -8,6 +8,7 @@ mod pods;
 mod proof;
 mod rebuild;
 mod rollback;
+mod rollup;
 mod samples;
 mod setup;
 mod story;
@@ -214,9 +215,10 @@ async fn play(ui: &Terminal, slot: &mut Option<Environment>) -> Result<(), Failu
         if rebuilds {
             rebuild::play(ui, env).await?;
             backfill::play(ui, env).await?;
+            rollup::play(ui, env).await?;
             waiting::play(ui, env).await?;
         }
-        story::summary(ui, env, if rebuilds { 12 } else { 9 }).await
+        story::summary(ui, env, if rebuilds { 13 } else { 9 }).await
     };
     told.await.map_err(|error| match env.operators.first() {
         Some(operator) => Failure::with_log(error, operator.log_path(), TAIL_LINES),

@@ -90,7 +90,28 @@ pub(super) async fn run_as_author(ui: &Terminal, env: &Environment, args: &[&str
 
 /// The platform team's part.
 pub async fn allow(env: &Environment) -> Result<()> {
-    allow_with(env, &paths::operator()?).await
+    allow_with(env, &paths::operator()?).await?;
+    run_grants(env, &paths::operator()?, &["--rollups"], is_for_the_shop).await
+}
+
+fn is_for_the_shop(line: &str) -> bool {
+    let is_for_a_role = line.contains("_author`");
+    line.starts_with("GRANT") && !is_for_a_role && (line.contains("shop") || line.contains("TABLE ENGINE"))
+}
+
+async fn run_grants(
+    env: &Environment,
+    program: &Path,
+    options: &[&str],
+    is_needed: fn(&str) -> bool,
+) -> Result<()> {
+    let mut command = tokio::process::Command::new(program);
+    command.args(["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).args(options);
+    let grants = paths::output(command.env("KUBECONFIG", env.control_plane.kubeconfig()), None).await?;
+    for grant in grants.lines().filter(|line| is_needed(line)) {
+        env.cluster.sql_everywhere(grant).await?;
+    }
+    Ok(())
 }
 
 /// The same, with the grants that this operator binary prints.
@@ -102,8 +123,7 @@ pub async fn allow_with(env: &Environment, program: &Path) -> Result<()> {
         "stringData": {"username": USER, "password": password},
     }))
     .await?;
-    let is_needed = |line: &str| line.starts_with("GRANT") && line.contains("shop");
-    add_to_access(env, program, ("rebuildUser", json!({"secretRef": {"name": USER}})), is_needed).await
+    add_to_access(env, program, ("rebuildUser", json!({"secretRef": {"name": USER}})), is_for_the_shop).await
 }
 
 /// Adds a field to the access entry, and runs the needed lines of what `grants` then prints.
@@ -117,12 +137,7 @@ pub(super) async fn add_to_access(
     env.control_plane
         .kubectl(["patch", "publicationcluster", CLUSTER_OBJECT, "-n", PLATFORM, "--type=json", "-p", &patch])
         .await?;
-    let mut command = tokio::process::Command::new(program);
-    command.args(["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]);
-    let grants = paths::output(command.env("KUBECONFIG", env.control_plane.kubeconfig()), None).await?;
-    for grant in grants.lines().filter(|line| is_needed(line)) {
-        env.cluster.sql_everywhere(grant).await?;
-    }
+    run_grants(env, program, &[], is_needed).await?;
     let is_examined = |cluster: &serde_json::Value| {
         (condition(cluster, "Ready")?["observedGeneration"] == cluster["metadata"]["generation"])
             .then_some(())

@@ -16,7 +16,7 @@ const UNWAITED: &[(&str, &str)] =
     &[("workload", "writers"), ("async_insert", "1"), ("wait_for_async_insert", "0")];
 
 pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
-    ui.title("11  Writers wait for the switch, and get no error");
+    ui.title("12  Writers wait for the switch, and get no error");
     let said = "holdWriters, with the workload and the rights that `grants` prints";
     ui.step("let writers wait", allow(env), |()| said.to_owned()).await?;
     let start = async {

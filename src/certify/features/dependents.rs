@@ -1,5 +1,6 @@
 //! Views and dictionaries, which must follow the target's name to the new table.
 
+use super::publications::there_and_back;
 use crate::api::PublicationRisk;
 use crate::certify::rules::rows::{Load, NEW, OLD, Row};
 use crate::certify::rules::verdict::{Step, Verdict, code};
@@ -20,10 +21,9 @@ pub(super) async fn view(trial: &Trial<'_>) -> Step {
     trial.has(&view, &trial.placed(&NEW)).await
 }
 
-/// The view is not run for the published rows, but for each insert after them, on every server.
-pub(super) async fn materialized_view(trial: &Trial<'_>) -> Step {
+/// Creates a table that a materialized view fills with the target's rows, and gives its name.
+async fn mirror(trial: &Trial<'_>) -> Step<String> {
     let (servers, copy) = (trial.servers, trial.feature.name("copy"));
-    trial.live(&trial.target, USUAL).await?;
     trial.create(&copy, USUAL).await?;
     let definition = format!(
         "TO {} AS SELECT id, certify_value FROM {}",
@@ -31,6 +31,22 @@ pub(super) async fn materialized_view(trial: &Trial<'_>) -> Step {
         servers.table(&trial.target)
     );
     servers.create("MATERIALIZED VIEW", &trial.feature.name("reader"), &definition).await?;
+    Ok(copy)
+}
+
+/// The view's table gets the published rows, and loses them with the rollback.
+pub(super) async fn rollup(trial: &Trial<'_>) -> Step {
+    trial.create(&trial.target, USUAL).await?;
+    let copy = mirror(trial).await?;
+    trial.insert(&trial.target, &trial.placed(&OLD)).await?;
+    trial.gets(&copy, &trial.placed(&OLD)).await?;
+    there_and_back(trial, async |rows| trial.has(&copy, rows).await).await
+}
+
+/// With `StaleViews`, the view is not run for the published rows, but for each insert after them, on every server.
+pub(super) async fn materialized_view(trial: &Trial<'_>) -> Step {
+    trial.live(&trial.target, USUAL).await?;
+    let copy = mirror(trial).await?;
     let mut spec = trial.candidate(&trial.target, &NEW).await?;
     spec["accept"] = json!([PublicationRisk::StaleViews]);
     trial.publish(spec, &trial.placed(&NEW)).await?;

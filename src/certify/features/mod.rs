@@ -19,6 +19,7 @@ pub(super) async fn try_one(trial: &Trial<'_>) -> Step {
         Feature::Set => publications::set(trial).await,
         Feature::View => dependents::view(trial).await,
         Feature::MaterializedView => dependents::materialized_view(trial).await,
+        Feature::Rollup => dependents::rollup(trial).await,
         Feature::Dictionary => dependents::dictionary(trial).await,
         Feature::RowCount => refusals::row_count(trial).await,
         Feature::Check => refusals::check(trial).await,

@@ -25,13 +25,20 @@ pub(super) async fn second(trial: &Trial<'_>) -> Step {
 
 pub(super) async fn rollback(trial: &Trial<'_>) -> Step {
     trial.live(&trial.target, USUAL).await?;
+    there_and_back(trial, async |_| Ok(())).await
+}
+
+/// Publishes new rows and rolls them back. After each of the two, `judge` gets the rows that are live.
+pub(super) async fn there_and_back(trial: &Trial<'_>, judge: impl AsyncFn(&Placed) -> Step) -> Step {
     let mut spec = trial.candidate(&trial.target, &NEW).await?;
     spec["retain"] = trial.retention();
     let status = trial.publish(spec.clone(), &trial.placed(&NEW)).await?;
+    judge(&trial.placed(&NEW)).await?;
     spec["restore"] = json!({"operationId": status.operation_id});
     spec["candidate"] = json!(fresh_name(&trial.target, CANDIDATE_INFIX));
     spec["rows"]["exact"] = json!(OLD.count());
-    trial.publish(spec, &trial.placed(&OLD)).await.map(drop)
+    trial.publish(spec, &trial.placed(&OLD)).await?;
+    judge(&trial.placed(&OLD)).await
 }
 
 /// Of three partitions, the second is replaced. On 24.8 a sharded Replicated database takes only one at a time.

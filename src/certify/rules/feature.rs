@@ -16,6 +16,7 @@ pub(crate) enum Feature {
     Set,
     View,
     MaterializedView,
+    Rollup,
     Dictionary,
     RowCount,
     Check,
@@ -55,7 +56,7 @@ impl Feature {
         let further: &[&str] = match self {
             Self::Set => &["other"],
             Self::View | Self::Dictionary => &["reader"],
-            Self::MaterializedView => &["copy", "reader"],
+            Self::MaterializedView | Self::Rollup => &["copy", "reader"],
             Self::Backfill => &["source", "reader"],
             Self::Rebalance => &["all"],
             _ => &[],
@@ -82,7 +83,7 @@ mod tests {
     fn a_refusal_never_runs_alone() {
         assert_eq!(Feature::chosen(&[Check]), [First, Check]);
         assert_eq!(Feature::chosen(&[Rebuild, Check]), [Check, Rebuild]);
-        assert_eq!(Feature::chosen(&[]).len(), 17);
+        assert_eq!(Feature::chosen(&[]).len(), 18);
     }
 
     #[test]

@@ -15,7 +15,7 @@ pub async fn everything(s: &mut Stage, skipped: &[&str]) -> Result<()> {
     let certifier = Certifier::new(s, |_| {}).await?;
     let report = certifier.run(s, &[], 0).await?;
     expect("what is skipped", &with_result(&report, "Skipped").as_slice(), &skipped)?;
-    expect("how many have passed", &with_result(&report, "Passed").len(), &(17 - skipped.len()))?;
+    expect("how many have passed", &with_result(&report, "Passed").len(), &(18 - skipped.len()))?;
     certifier.has_left_nothing(s).await?;
     // 24.8 does not list the table of an INSERT INTO FUNCTION in the log's column `tables`.
     for member in &s.env.cluster.members {
