@@ -51,6 +51,7 @@ async fn main() -> Result<()> {
         ("busy", rebuild::busy::measure().boxed_local()),
         ("held", rebuild::held::measure().boxed_local()),
         ("backfill", rebuild::backfill::measure().boxed_local()),
+        ("rollups", rebuild::rollups::measure().boxed_local()),
         ("rebalance", rebuild::rebalance::measure().boxed_local()),
         ("replicate", rebuild::replicate::measure().boxed_local()),
         ("diff", rebuild::diff::measure().boxed_local()),

@@ -25,6 +25,7 @@ mod rebuild;
 mod recovery;
 mod requests;
 mod rollback;
+mod rollups;
 mod sets;
 mod shards;
 mod swap;
@@ -56,6 +57,7 @@ const AREAS: &[(&str, &[&[Case]])] = &[
     ("recovery", recovery::AREA),
     ("requests", requests::AREA),
     ("rollback", rollback::AREA),
+    ("rollups", rollups::AREA),
     ("sets", sets::AREA),
     ("shards", shards::AREA),
     ("swap", swap::AREA),

@@ -102,14 +102,14 @@ async fn compare(env: &Environment, name: &str, shape: Shape, rows: u64) -> Resu
     Ok(figures)
 }
 
-struct Run {
+pub(super) struct Run {
     wall: Duration,
     /// It is sampled, and leaves out the program's file.
     peak_mib: f64,
 }
 
 /// Fails unless the report of the table has these fields.
-async fn diff(env: &Environment, arguments: &[&str], expected: &Value) -> Result<Run> {
+pub(super) async fn diff(env: &Environment, arguments: &[&str], expected: &Value) -> Result<Run> {
     let server = env.cluster.member(0)?;
     let (user, password) = server.login();
     let mut command = Command::new(paths::operator()?);

@@ -13,6 +13,7 @@ mod object;
 mod profile;
 pub mod rebalance;
 pub mod replicate;
+pub mod rollups;
 mod shape;
 pub mod small;
 mod source;

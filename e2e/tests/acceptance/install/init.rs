@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 pub const CASES: &[Case] =
-    &[case("installers_init_reads_and_refuses", 2, |s| Box::pin(reads_and_refuses(s))).by_default()];
+    &[case("installers_init_reads_and_refuses", 2, |s| Box::pin(reads_and_refuses(s)))];
 
 pub const NEW_PASSWORD: &str = "pässword 'of\\ the $publisher";
 

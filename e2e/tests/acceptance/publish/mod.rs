@@ -41,6 +41,7 @@ const CASES: &[Case] = &[
     case("publish_checks_the_cluster_first", 2, |s| Box::pin(cluster_first(s))),
     case("publish_routes_rows_to_shards", TWO_BY_TWO, |s| Box::pin(shards(s))),
     case("publish_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(replicated_database(s))),
+    case("publish_on_a_schedule_keeps_a_rollup_right", 2, |s| Box::pin(schedule::with_a_rollup(s))),
     case("publish_on_a_schedule_loads_the_scheduled_day", 2, |s| Box::pin(schedule::late_run(s)))
         .by_default(),
     case("publish_on_a_schedule_refuses_bad_input", 2, |s| Box::pin(schedule::bad_input(s))),

@@ -193,3 +193,18 @@ pub async fn bad_input(s: &mut Stage) -> Result<()> {
     let as_json = [&SCHEDULED[..], &["--query", &query, "--schedule", "@daily", "-o", "json"]].concat();
     desk.run(s, &as_json, 0, "\"name\": \"orders-").await.map(drop)
 }
+
+// proves: Z-1
+pub async fn with_a_rollup(s: &mut Stage) -> Result<()> {
+    crate::rollups::over_orders(s).await?;
+    let desk = Desk::new(s).await?;
+    install(
+        s,
+        &desk,
+        &["--schedule", "0 0 * * *", "--query", "SELECT number AS id, 'new' AS value FROM numbers(7)"],
+    )
+    .await?;
+    let job = get(s, &desk, &["create", "job", "--from=cronjob/nightly", "nightly-29900000"]).await?;
+    Pod::of(s, &desk, &job).await?.run(0, "1 row computed").await?;
+    crate::rollups::counts_orders(s, 7).await
+}

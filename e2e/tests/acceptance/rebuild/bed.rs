@@ -74,7 +74,8 @@ impl Stage {
     pub async fn grant_besides(&self, option: &str) -> Result<()> {
         let args = ["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM, option];
         let printed = text(&run(self.env.control_plane.kubeconfig(), &args, "").await?);
-        let is_needed = |line: &&str| line.contains(&self.database) || line.contains(USER);
+        let is_needed =
+            |line: &&str| [&self.database, USER, "SummingMergeTree"].iter().any(|word| line.contains(word));
         for grant in printed.lines().filter(|line| line.starts_with("GRANT")).filter(is_needed) {
             self.env.cluster.sql_everywhere(grant).await?;
         }
@@ -275,14 +276,18 @@ impl Stage {
 
     /// The query gives this on every member, once replication has caught up.
     pub async fn everywhere_gives(&self, query: &str, wanted: &str) -> Result<()> {
-        for member in &self.env.cluster.members {
-            eventually(SOON, &format!("{query} gives {wanted} on member {}", member.index), || async {
-                let found = member.sql(&query.replace("{db}", &self.database)).await?;
-                Ok(Seen::when(found.trim() == wanted, found))
-            })
-            .await?;
+        for member in 0..self.env.cluster.members.len() {
+            self.member_gives(member, query, wanted).await?;
         }
         Ok(())
+    }
+
+    pub async fn member_gives(&self, member: usize, query: &str, wanted: &str) -> Result<()> {
+        eventually(SOON, &format!("{query} gives {wanted} on member {member}"), || async {
+            let found = self.env.cluster.sql(member, &query.replace("{db}", &self.database)).await?;
+            Ok(Seen::when(found.trim() == wanted, found))
+        })
+        .await
     }
 
     /// No table is paused, or has any other setting of a rebuild.

@@ -25,6 +25,8 @@ mod tiers;
 mod trial;
 mod writers;
 
+pub use model::chosen_seeds;
+
 use crate::case::{Case, case};
 use crate::commands::cli;
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};

@@ -20,6 +20,7 @@ pub const AREA: &[&[Case]] = &[CASES, setup::CASES];
 
 const CASES: &[Case] = &[
     case("sql_requests_publish_once", 2, |s| Box::pin(then_close(s, publish_once))).by_default(),
+    case("sql_requests_keep_a_rollup_right", 2, |s| Box::pin(then_close(s, with_a_rollup))),
     case("sql_requests_with_bad_input", 2, |s| Box::pin(then_close(s, bad_input))),
     case("sql_requests_wait_for_approval_or_are_withdrawn", 2, |s| {
         Box::pin(then_close(s, approved_or_withdrawn))
@@ -171,6 +172,17 @@ fn refused<T>(result: &Result<T>) -> Option<i32> {
         Err(Error::Sql { code, .. }) => *code,
         _ => None,
     }
+}
+
+// proves: Z-1
+async fn with_a_rollup(s: &mut Stage) -> Result<()> {
+    crate::rollups::over_orders(s).await?;
+    let user = json!({"secretRef": {"name": crate::rebuild::bed::USER}});
+    let requests = Requests::open(s, &json!({"rebuildUser": user})).await?;
+    s.tables(false, 5).await?;
+    requests.insert(s, "night", &spec(s, "orders", 5)).await?;
+    requests.says(s, "night", PUBLISHED).await?;
+    crate::rollups::counts_orders(s, 5).await
 }
 
 // proves: W-1, W-2, W-3

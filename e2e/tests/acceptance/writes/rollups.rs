@@ -1,4 +1,5 @@
-//! A rollback and a set must keep the table of a materialized view right, or be refused (N-10).
+//! A rollback and a set must keep the table of a materialized view right, or be refused (N-10). Here the `rebuildUser` may create no
+//! table, so no rollup can follow.
 
 use super::{publish, retired, says};
 use crate::case::{Case, case};
@@ -115,7 +116,7 @@ async fn other_partition(s: &mut Stage) -> Result<()> {
         let set = ended(s, &name, outcome).await?;
         s.everywhere_gives(SUMS, sums).await?;
         if outcome == "Blocked" {
-            says(&set["status"], "do not provably cover")?;
+            says(&set["status"], "the set names it without partition 20260108")?;
             s.shell(&format!("kubectl -n {SPACE} delete publicationset {name}")).await?;
         }
     }

@@ -5,9 +5,9 @@ use super::{NOT_RETAINED, start, waiting};
 use publication_e2e::dbt::{Project, Run};
 use publication_e2e::{Environment, Result};
 
-const DATABASE: &str = "shop_habits";
+pub(super) const DATABASE: &str = "shop_habits";
 
-async fn build(project: &Project, run: u8, selection: &str) -> Result<Run> {
+pub(super) async fn build(project: &Project, run: u8, selection: &str) -> Result<Run> {
     let mut vars = waiting();
     vars["run"] = run.into();
     project.run(&format!("build {selection}"), &vars).await

@@ -4,6 +4,7 @@ mod comparison;
 mod guards;
 mod habits;
 mod losses;
+mod rollups;
 
 use futures::future::LocalBoxFuture;
 use kube::api::ListParams;
@@ -39,6 +40,7 @@ const FULL_ONLY: &[Case] = &[
     case!(comparison::equals_plain_dbt_in_a_replicated_database_on_two_shards),
     case!(guards::faults_leave_no_wrong_table),
     case!(losses::no_row_or_value_is_lost_unasked),
+    case!(rollups::a_rollup_follows_its_model),
     case!(habits::common_habits_build_or_fail_with_a_way_out),
 ];
 

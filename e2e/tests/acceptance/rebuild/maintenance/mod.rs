@@ -100,8 +100,9 @@ async fn seeds(s: &mut Stage, variant: Variant, build: Build, default: &str) -> 
     } else if s.env.cluster.shards().len() > 1 {
         s.grant_besides("--rebalance").await?;
     }
-    let scenarios =
-        chosen_seeds(default)?.into_iter().map(|seed| Scenario::generate(seed, variant, build, s.lane));
+    let scenarios = chosen_seeds("REBUILD_SEEDS", default)?
+        .into_iter()
+        .map(|seed| Scenario::generate(seed, variant, build, s.lane));
     let (logged, unlogged): (Vec<_>, Vec<_>) = scenarios.partition(|it| it.has_query_log);
     let verdict = play_in_batches(s, &logged).await;
     if !unlogged.is_empty() {

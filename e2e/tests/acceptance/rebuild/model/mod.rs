@@ -28,7 +28,7 @@ const QUICK: &str = "1..4";
 
 // proves: Y-1, Y-3, Y-5, Y-11, Y-18
 pub async fn seeds(s: &mut Stage) -> Result<()> {
-    let seeds = chosen_seeds(QUICK)?.into_iter();
+    let seeds = chosen_seeds("REBUILD_SEEDS", QUICK)?.into_iter();
     s.allow_rebuilds(|_| {}).await?;
     play_all(s, seeds.map(|seed| (format!("seed_{seed}"), seed)), async |trial, seed| {
         // The statements of hundreds of seeds would fill the memory.
@@ -39,11 +39,11 @@ pub async fn seeds(s: &mut Stage) -> Result<()> {
     .await
 }
 
-pub fn chosen_seeds(default: &str) -> Result<Vec<u64>> {
-    let seeds = std::env::var("REBUILD_SEEDS").unwrap_or_else(|_| default.to_owned());
+pub fn chosen_seeds(variable: &str, default: &str) -> Result<Vec<u64>> {
+    let seeds = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
     let seeds: Option<Vec<_>> = seeds.split(',').map(parse_seeds).collect();
     Ok(seeds
-        .context("REBUILD_SEEDS has ranges or seeds, such as 1..201 or 6,10")?
+        .context(format!("{variable} has ranges or seeds, such as 1..201 or 6,10"))?
         .into_iter()
         .flatten()
         .collect())
