@@ -999,6 +999,9 @@ spec:
                             description: UUID of the table on the first replica that has it.
                             maxLength: 64
                             type: string
+                          viewsChanged:
+                            description: The views that filled it have got other queries since, so `rebuild --undo` takes the place of a rollback.
+                            type: boolean
                         required:
                         - operationId
                         - table

@@ -103,7 +103,43 @@ spec:
                       type: string
                     maxItems: 3000
                     type: array
+                  undo:
+                    description: Gives the views the queries that they had before the last rebuild of the target.
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'backfill.undo is immutable: create a new TableRebuild'
+                      reason: FieldValueForbidden
+                      rule: self == oldSelf
+                  views:
+                    description: Views that get a new query. The table is computed with it, and the view gets it at the switch.
+                    items:
+                      properties:
+                        name:
+                          description: The view, with or without its database. It is needed only if several views write to the target.
+                          maxLength: 401
+                          minLength: 1
+                          type: string
+                        query:
+                          description: One SELECT over the view's present source.
+                          maxLength: 32768
+                          minLength: 1
+                          type: string
+                      required:
+                      - query
+                      type: object
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                    x-kubernetes-validations:
+                    - message: 'backfill.views is immutable: create a new TableRebuild'
+                      reason: FieldValueForbidden
+                      rule: self == oldSelf
                 type: object
+                x-kubernetes-validations:
+                - message: 'backfill: only keepPartitions can change: create a new TableRebuild for the rest'
+                  rule: has(self.views) == has(oldSelf.views) && has(self.undo) == has(oldSelf.undo)
+                - message: 'backfill: undo takes the earlier queries (Y-22): leave out views'
+                  rule: '!(has(self.views) && has(self.undo))'
               candidate:
                 description: 'Instead of `definition`: an empty table that you have created on every replica, named `<target>__pub_<suffix>`. Columns are matched by name.'
                 maxLength: 200
@@ -338,6 +374,17 @@ spec:
                 maxLength: 200
                 minLength: 1
                 type: string
+              toTable:
+                description: |-
+                  If `target` is a materialized view without `TO`: the name of a new table, which first gets the view's rows and becomes its `TO` table.
+                  The rest of the spec then applies to that table.
+                maxLength: 150
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: 'toTable is immutable: create a new TableRebuild'
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
               where:
                 description: |-
                   Copies only the rows for which this deterministic condition holds, such as `at >= '2026-01-01'`. It does not apply after the switch.
@@ -356,10 +403,10 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: 'spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows, maxThreads, accept and backfill.keepPartitions can change: create a new TableRebuild for the rest'
-              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && (!has(self.candidate) || !has(oldSelf.candidate) || self.candidate == oldSelf.candidate) && [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance), has(self.where), has(self.replicate)] == [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance), has(oldSelf.where), has(oldSelf.replicate)]
+              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && (!has(self.candidate) || !has(oldSelf.candidate) || self.candidate == oldSelf.candidate) && [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance), has(self.where), has(self.replicate), has(self.toTable)] == [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance), has(oldSelf.where), has(oldSelf.replicate), has(oldSelf.toTable)]
             - fieldPath: .definition
               message: 'definition: a rebuild needs exactly one new table (Y-16): give either definition, or a candidate that you have created'
-              rule: 'has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance) || has(self.where) || has(self.replicate)'
+              rule: 'has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance) || has(self.where) || has(self.replicate) || has(self.toTable)'
             - fieldPath: .candidate
               message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): create the empty table as TARGET__pub_SUFFIX'
               rule: '!has(self.candidate) || self.candidate.startsWith(self.target + ''__pub_'')'
@@ -375,6 +422,12 @@ spec:
             - fieldPath: .replicate
               message: 'replicate: nothing else changes (Y-21): leave out definition, columns, dropColumns, where, backfill and rebalance, and give those a rebuild of their own'
               rule: '!has(self.replicate) || !(has(self.definition) || has(self.columns) || has(self.dropColumns) || has(self.where) || has(self.backfill) || has(self.rebalance))'
+            - fieldPath: .toTable
+              message: 'toTable: the table does not exist yet (Y-23): leave out candidate and columns, and use definition'
+              rule: '!has(self.toTable) || !(has(self.candidate) || has(self.columns))'
+            - fieldPath: .where
+              message: 'where: a new query selects its own rows (Y-22): leave out where, and put the condition into the query'
+              rule: '!has(self.where) || !has(self.backfill) || !(has(self.backfill.views) || has(self.backfill.undo))'
           status:
             default:
               observedGeneration: -1

@@ -40,7 +40,8 @@ fn has(spec: &TableRebuildSpec, change: &str) -> bool {
 pub(crate) fn check(spec: &TableRebuildSpec) -> Result<(), Finding> {
     let clashes = |change| has(spec, change) && excluded_by(change).any(|other| has(spec, other));
     let is_implied = spec.candidate.is_none()
-        && ["backfill", "rebalance", "where", "replicate"].iter().any(|change| has(spec, change));
+        && (spec.to_table.is_some()
+            || ["backfill", "rebalance", "where", "replicate"].iter().any(|change| has(spec, change)));
     let (rule, message) = if clashes("replicate") {
         (
             Rule::Y21,
@@ -57,6 +58,13 @@ pub(crate) fn check(spec: &TableRebuildSpec) -> Result<(), Finding> {
             Rule::Y12,
             "backfill: the views give the rows their values and their shard; leave out columns and rebalance",
         )
+    } else if spec.to_table.is_some() && (spec.candidate.is_some() || has(spec, "set")) {
+        (
+            Rule::Y23,
+            "toTable: the table does not exist yet; leave out candidate and columns, and use definition",
+        )
+    } else if spec.changes_views() && has(spec, "where") {
+        (Rule::Y22, "where: a new query selects its own rows; put the condition into the query")
     } else if spec.max_threads.is_some_and(|threads| !(1..=1024).contains(&threads)) {
         (Rule::Y1, "maxThreads: give 1 to 1024")
     } else {

@@ -45,7 +45,7 @@ pub(crate) struct Args {
     /// Also print the grants with which rollups follow a publication. They are those of --partitions, --backfill and --rebuild-creates.
     #[arg(long)]
     rollups: bool,
-    /// Also print the grants that a backfill needs if a view reads a dictionary.
+    /// Also print the grants that a backfill needs to change a view, or if a view reads a dictionary.
     #[arg(long)]
     backfill: bool,
     /// Also print the grants for a rebalance, or for a backfill whose view writes to a Distributed table.
@@ -174,7 +174,7 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
         creates: args.rebuild_creates || args.replicate || args.rollups,
     };
     if extras.backfill || extras.rebalance || extras.creates {
-        report.statements.extend(for_each_rebuild_user(&client, &object, extras).await?);
+        report.statements.extend(for_each_rebuild_user(&client, &object, &report.user, extras).await?);
     }
     report.statements.extend(super::workload::for_object(&object, &report.user));
     if args.placement {
@@ -292,7 +292,7 @@ pub fn for_rebuilds_with(
     let databases = scopes(object);
     let mut all = for_copy_and_pause(&databases, Some(user), operator);
     if extras.backfill || extras.rebalance || extras.creates {
-        all.extend(for_extras(&databases, Some(user), extras));
+        all.extend(for_extras(&databases, Some(user), operator, extras));
     }
     all
 }
@@ -332,6 +332,7 @@ pub struct Extras {
 async fn for_each_rebuild_user(
     client: &Client,
     object: &PublicationCluster,
+    operator: &str,
     extras: Extras,
 ) -> Result<Vec<Statement>, Failure> {
     let mut all = Vec::new();
@@ -339,7 +340,7 @@ async fn for_each_rebuild_user(
         let Some(login) = &entry.rebuild_user else { continue };
         let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
         let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
-        all.extend(for_extras(&databases, user.as_deref(), extras));
+        all.extend(for_extras(&databases, user.as_deref(), operator, extras));
     }
     if all.is_empty() {
         let options = if extras.creates { "--rebuild-creates, --rollups" } else { "--backfill, --rebalance" };
@@ -348,10 +349,24 @@ async fn for_each_rebuild_user(
     Ok(all)
 }
 
-fn for_extras(databases: &[DatabaseScope], user: Option<&str>, extras: Extras) -> Vec<Statement> {
+fn for_extras(
+    databases: &[DatabaseScope],
+    user: Option<&str>,
+    operator: &str,
+    extras: Extras,
+) -> Vec<Statement> {
     let (mut in_databases, mut others) = (Vec::new(), Vec::new());
     if extras.backfill {
         in_databases.push(reason("dictGet", Rule::Y12, "the rebuildUser runs the queries of the views"));
+        let changes = [
+            reason(
+                "ALTER VIEW MODIFY QUERY",
+                Rule::Y22,
+                "the operator gives a view its new query in the pause",
+            ),
+            reason("dictGet", Rule::Y22, "that statement needs the rights on all that the query reads"),
+        ];
+        others.extend(on_each(databases, Some(operator), &changes));
     }
     if extras.rebalance {
         let why = "the rebuildUser sends the inserts that were queued for the old shards";

@@ -34,7 +34,12 @@ impl Table {
 
     /// Gives the table's running rebuild, or else its newest.
     pub(super) fn latest_rebuild<'a>(&self, rebuilds: &'a [TableRebuild]) -> Option<&'a TableRebuild> {
-        let own = rebuilds.iter().filter(|object| Self::of_rebuild(object) == *self);
+        // A view without TO has the rebuild that gives it a table.
+        let is_own = |object: &&TableRebuild| {
+            let table = Self::of_rebuild(object);
+            table == *self || Self { target: object.spec.target.clone(), ..table } == *self
+        };
+        let own = rebuilds.iter().filter(is_own);
         own.max_by_key(|object| (!has_ended(object), object.creation_timestamp()))
     }
 

@@ -16,7 +16,7 @@ use publication_protocol::driver::ports::ControlTable;
 use publication_protocol::driver::rebuild::{Readiness, Request, Wish};
 use publication_protocol::rebuild::candidate::redesign::Redesign;
 use publication_protocol::record::Owner;
-use publication_protocol::record::rebuild::{Destination, Flow, Origin, Rebuild};
+use publication_protocol::record::rebuild::{Destination, Flow, Origin, Rebuild, WantedQuery};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::canonical::{Canonical, Digest};
 use publication_protocol::types::code::ErrorCode;
@@ -45,7 +45,7 @@ pub(crate) fn candidate(object: &TableRebuild) -> String {
         .spec
         .candidate
         .clone()
-        .unwrap_or_else(|| format!("{}{CANDIDATE_INFIX}{uid:0<16.16}", object.spec.target))
+        .unwrap_or_else(|| format!("{}{CANDIDATE_INFIX}{uid:0<16.16}", object.spec.table()))
 }
 
 pub(crate) fn redesign(definition: RebuildDefinition) -> Redesign {
@@ -66,7 +66,7 @@ pub(crate) fn publication(object: &TableRebuild) -> ClusterPublication {
         ClusterPublicationSpec {
             cluster_ref: spec.cluster_ref,
             database: spec.database,
-            target: spec.target,
+            target: object.spec.table().clone(),
             candidate: candidate(object),
             // No table has this many rows, so only the rebuild's proof lets the candidate pass.
             rows: RowExpectation { min: Some(1 << 53), ..RowExpectation::default() },
@@ -139,6 +139,16 @@ pub(crate) fn request(
         max_chunk_rows: spec.max_chunk_rows.and_then(|it| it.try_into().ok()),
         max_threads: spec.max_threads.and_then(|it| it.try_into().ok()),
         filter: spec.filter.clone(),
+        queries: spec
+            .queries()
+            .iter()
+            .map(|view| WantedQuery { view: view.name.clone(), query: view.query.clone() })
+            .collect(),
+        undoes_queries: spec.undoes_queries(),
+        inner_view: spec
+            .to_table
+            .as_ref()
+            .map(|_| TableName { database: spec.database.clone(), table: spec.target.clone() }),
         manual: spec.cutover == Some(Cutover::Manual),
         only_compares: cfg!(debug_assertions) && object.annotations().contains_key(ONLY_COMPARISON),
         threshold_halvings: if cfg!(debug_assertions) && object.annotations().contains_key(SMALL_THRESHOLDS) {
@@ -155,6 +165,8 @@ pub(crate) fn digest(object: &TableRebuild) -> Digest {
     let (spec, namespace) = (&object.spec, object.namespace());
     let variant = if spec.replicate.is_some() {
         json!("replicate")
+    } else if spec.changes_views() {
+        json!({"views": spec.queries()})
     } else {
         json!([spec.backfill.is_some(), spec.rebalance])
     };
@@ -229,7 +241,8 @@ pub(crate) async fn permit(
 
 fn check_no_secrets(spec: &TableRebuildSpec) -> Result<(), Finding> {
     let columns = spec.columns.values().map(|sql| ("columns", sql));
-    columns.chain(spec.filter.iter().map(|sql| ("where", sql))).try_for_each(|(field, sql)| {
+    let queries = spec.queries().iter().map(|view| ("backfill.views", &view.query));
+    columns.chain(queries).chain(spec.filter.iter().map(|sql| ("where", sql))).try_for_each(|(field, sql)| {
         checks::check_no_secret(sql)
             .map_err(|why| Rule::Y1.blocks(ErrorCode::SpecInvalid, format!("{field}: {why}")))
     })
@@ -257,6 +270,9 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         max_chunk_rows: None,
         max_threads: None,
         filter: None,
+        queries: Vec::new(),
+        undoes_queries: false,
+        inner_view: None,
         manual: true,
         only_compares: false,
         threshold_halvings: 0,
@@ -288,7 +304,11 @@ mod tests {
             check_no_secrets(&serde_json::from_value(spec).unwrap()).err().map(|why| why.message)
         };
         let sql = "decrypt('aes-128-ecb', a, 'hunter2hunter2xx')";
-        for (field, value) in [("columns", json!({"a": sql})), ("where", json!(format!("{sql} != ''")))] {
+        for (field, value) in [
+            ("columns", json!({"a": sql})),
+            ("where", json!(format!("{sql} != ''"))),
+            ("backfill", json!({"views": [{"query": format!("SELECT {sql} AS a FROM s")}]})),
+        ] {
             let message = refusal(field, value).unwrap();
             assert!(message.starts_with(field) && !message.contains("hunter2"), "{message}");
         }

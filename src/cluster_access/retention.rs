@@ -50,6 +50,7 @@ pub(crate) fn retained(record: &Record) -> Vec<RetainedStatus> {
         operation_id: kept.operation.to_string(),
         table: kept.name.clone(),
         has_late_writes: kept.keeping.has_late_writes,
+        views_changed: kept.keeping.views_changed,
         partition_count: i64::try_from(kept.partitions.len()).ok().filter(|count| *count > 0),
         partitions: kept.partitions.iter().cloned().map(PartitionId).collect(),
         uuid: kept.identities.iter().flatten().next().map(|table| table.uuid.to_string()).unwrap_or_default(),

@@ -10,7 +10,7 @@ use crate::author::{Cluster, Site};
 use crate::clickhouse::rebuild::{MismatchRow, Samples, mismatches};
 use crate::clickhouse::transport::error::ServerError;
 use publication_protocol::rebuild::rollup::{
-    Mismatch, Mismatches, Rollup, Scope, Slice, Stored, Writer, confirmed,
+    Mismatch, Mismatches, Rollup, Scope, Slices, Stored, Writer, confirmed,
 };
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
@@ -97,7 +97,7 @@ struct Comparison<'a> {
     side: Side<'a>,
     sources: Vec<TableName>,
     scope: Scope,
-    slices: u64,
+    slices: Slices,
 }
 
 impl<'a> Comparison<'a> {
@@ -136,23 +136,14 @@ impl<'a> Comparison<'a> {
             &BTreeSet::from_iter(aggregates),
             &version,
         );
-        let scope = Scope {
-            rollup: rollup.map_err(refusal)?,
-            changes: Vec::new(),
-            bounds: Vec::new(),
-            cluster: side
-                .cluster
-                .name
-                .clone()
-                .filter(|_| graph.spread.contains(name) && side.servers.len() > 1),
-            slice: Slice::WHOLE,
-            now_seconds: site.now_seconds(),
-        };
+        let cluster =
+            side.cluster.name.clone().filter(|_| graph.spread.contains(name) && side.servers.len() > 1);
+        let scope = Scope { cluster, ..Scope::whole(rollup.map_err(refusal)?, site.now_seconds() * 1_000) };
         Ok(Self {
             side,
             sources: writers.into_iter().map(|writer| writer.source.name).collect(),
             scope,
-            slices: 1,
+            slices: Slices::default(),
         })
     }
 
@@ -210,27 +201,17 @@ impl<'a> Comparison<'a> {
         Ok(())
     }
 
-    /// If a query lacks memory, this read and all later ones take the keys in smaller slices.
-    async fn read(&mut self, options: &Options) -> Result<Vec<Mismatches>> {
+    async fn read(&self, options: &Options) -> Result<Vec<Mismatches>> {
         let samples = Samples { count: SAMPLES, shows_keys: options.shown_rows > 0 };
-        'again: loop {
-            let mut all = Vec::new();
-            for slice in self.scope.slices(self.slices) {
-                let query = mismatches(&slice, &slice.rollup.question, samples);
-                let answer =
-                    self.side.rows_of_views::<MismatchRow>(query.text(), slice.cluster.is_some()).await;
-                let error = answer
-                    .as_ref()
-                    .err()
-                    .and_then(|why| ServerError::find(&why.to_string()).map(|it| it.code));
-                if let (Some(MEMORY_LIMIT_EXCEEDED), Some(more)) = (error, slice.more_slices(self.slices)) {
-                    self.slices = more;
-                    continue 'again;
-                }
-                all.extend(answer?.into_iter().filter_map(MismatchRow::into_mismatches));
-            }
-            return Ok(all);
-        }
+        let lacks_memory = |why: &crate::author::Error| {
+            ServerError::find(&why.to_string()).is_some_and(|error| error.code == MEMORY_LIMIT_EXCEEDED)
+        };
+        let read = |slice: Scope| async move {
+            let query = mismatches(&slice, &slice.rollup.question, samples);
+            self.side.rows_of_views::<MismatchRow>(query.text(), slice.cluster.is_some()).await
+        };
+        let rows = self.slices.read(&self.scope, lacks_memory, read).await?;
+        Ok(rows.into_iter().filter_map(MismatchRow::into_mismatches).collect())
     }
 
     /// The ids of the inserts that name a source, if the login may list them. A long one stores its rows before its views do.

@@ -95,7 +95,7 @@ impl Target {
     /// Says what to name instead, if the target is a materialized view.
     pub(crate) async fn name_instead(&self, session: &Session) -> Result<Option<String>> {
         let family = self.family(session).await?;
-        Ok(family.iter().find(|it| it.name.table == self.table).and_then(|it| it.name_instead(&self.cluster)))
+        Ok(family.iter().find(|it| it.name.table == self.table).and_then(Table::name_instead))
     }
 
     pub(crate) async fn check_audits(&self, session: &Session) -> Result<()> {

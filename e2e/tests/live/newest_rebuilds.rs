@@ -124,6 +124,32 @@ async fn a_backfill_gives_what_the_view_gives() {
     bed.assert_refused_only(&[]);
 }
 
+// proves: Y-22, Y-23
+#[tokio::test(flavor = "multi_thread")]
+async fn a_view_gets_a_table_and_then_a_new_query() {
+    let bed = Bed::start("new-query", &["--rollups"]).await;
+    let totals = |rest: &str| {
+        format!("SELECT toDate(at) AS day, count() AS visits FROM shop.events {rest} GROUP BY day")
+    };
+    let insert = |ids: &str| {
+        format!("INSERT INTO shop.events SELECT number, 1700000000 + number * 600 FROM numbers({ids})")
+    };
+    bed.run_all(&[
+        "CREATE TABLE shop.events (id UInt64, at DateTime) ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY id",
+        &format!("CREATE MATERIALIZED VIEW shop.daily_view ENGINE = SummingMergeTree ORDER BY day AS ({}) COMMENT 'kept'", totals("")),
+        &insert("5000"),
+    ])
+    .await;
+    let filtered = totals("WHERE id % 3 != 0");
+    bed.rebuilds("daily_view", &["backfill", "--to-table", "daily", "--query", &filtered]).await;
+    bed.sql(&insert("5000, 100")).await;
+    assert_same(&bed, "SELECT * FROM shop.daily_view FINAL", &filtered).await;
+    let views =
+        "SELECT name, comment FROM system.tables WHERE database = 'shop' AND engine = 'MaterializedView'";
+    assert_eq!(bed.sql(views).await, "daily_view\tkept");
+    bed.assert_refused_only(&[]);
+}
+
 /// Each shard has the rows of the other. On 26.3 no row can leave its engine, so there each has its own, and `cluster()` sends them to itself.
 // proves: Y-14
 #[tokio::test(flavor = "multi_thread")]

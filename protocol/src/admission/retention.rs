@@ -87,6 +87,13 @@ pub(crate) fn restored<'a>(
             .ok_or_else(|| not_retained(names, operation))
     };
     let wanted = asked.restores.map(find).transpose()?;
+    if let Some(kept) = wanted.filter(|kept| kept.keeping.views_changed) {
+        let message = format!(
+            "restore.operationId: the views have got other queries since they filled {}, and a rollback has no pause in which to change them back; run `publication-operator rebuild {}.{} --undo`",
+            kept.name, names.database, names.target
+        );
+        return Err(Rule::Y22.blocks(ErrorCode::GenerationNotRetained, message));
+    }
     if generations.iter().any(|kept| kept.name == names.candidate && Some(kept) != wanted) {
         let message = format!(
             "candidate: {} is a retained generation that a rollback has renamed; choose another name",

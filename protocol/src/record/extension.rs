@@ -152,6 +152,9 @@ pub struct Keeping {
     /// The rebuild that replaced it may have changed rows, so a rollback needs `StaleViews` (N-10).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rows_changed: bool,
+    /// The views that filled it have got other queries since, so no rollback restores it (Y-22).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub views_changed: bool,
     /// Its positions when it was replaced. A new part since then keeps it from expiring (G-7).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) positions: Option<super::Positions>,

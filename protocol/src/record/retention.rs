@@ -169,6 +169,9 @@ impl Record {
             for kept in all.iter_mut().filter(|kept| has_succeeded && kept.keeping.by_default) {
                 kept.until_ms = kept.until_ms.min(self.payload.updated_ms);
             }
+            if self.keeping().views_changed {
+                all.iter_mut().for_each(|kept| kept.keeping.views_changed = true);
+            }
             let retired_ms = self.last_dispatch().map_or(0, |last| last.at_ms);
             all.extend(name.zip(*seconds).map(|(name, seconds)| {
                 Retained {
@@ -209,6 +212,7 @@ impl Record {
                 .iter()
                 .flat_map(|rebuilt| &rebuilt.comparison)
                 .any(|compared| compared.changes_rows),
+            views_changed: self.extension.rebuild.as_ref().is_some_and(|rebuilt| rebuilt.views_changed),
             positions: watch.as_ref().map(|watch| watch.old.clone()),
             replaced_by: partial.as_ref().and_then(|partial| partial.guard.as_ref()?.published),
         }

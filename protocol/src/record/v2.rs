@@ -347,6 +347,7 @@ impl Stored {
                     by_default: true,
                     has_late_writes: true,
                     rows_changed: self.rebuild.is_some(),
+                    views_changed: self.rebuild.as_ref().is_some_and(|rebuilt| rebuilt.views_changed),
                     positions: self.watch.as_ref().map(|watch| watch.new.clone()),
                     replaced_by: Some(self.plan_digest),
                 },

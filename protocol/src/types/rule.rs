@@ -257,6 +257,10 @@ pub enum Rule {
     Y20,
     #[strum(serialize = "Y-21")]
     Y21,
+    #[strum(serialize = "Y-22")]
+    Y22,
+    #[strum(serialize = "Y-23")]
+    Y23,
     #[strum(serialize = "Z-2")]
     Z2,
     #[strum(serialize = "Z-4")]

@@ -1,7 +1,7 @@
 //! The inserts of clients, on their way through the view and the queues of the Distributed table.
 
 use super::table::{ATTACHED, Tables};
-use super::task::{FEEDER, SOURCE, Task, shard_of_server};
+use super::task::{FEEDER, NEW_QUERY, SOURCE, Task, shard_of_server};
 use crate::support::build::{OLD, TARGET};
 use crate::support::world::Inner;
 use publication_protocol::sql::marks::Mark;
@@ -26,6 +26,8 @@ pub struct Insert {
     /// What it has not written yet.
     writes: Vec<Write>,
     is_checked: bool,
+    /// It has found the new table with the old query, or the other way round.
+    is_mixed: bool,
     block: Option<u64>,
     /// It does not go on before this time.
     due_ms: u64,
@@ -52,6 +54,10 @@ pub struct Clients {
     pub addressed: BTreeMap<u64, (usize, u64)>,
     /// This server has no clients before this time.
     pub idle: Option<(usize, u64)>,
+    /// The query of each server whose view has got a MODIFY QUERY.
+    pub queries: BTreeMap<usize, String>,
+    /// An insert with a table and a query that do not belong together has passed the pause.
+    pub has_mixed: bool,
     task: Task,
     /// The last id before the view of a backfill was created, or the shard of a rebalance was added.
     last_early_id: u64,
@@ -99,7 +105,8 @@ impl Clients {
         if self.passes_no_view(self.ids) && world.replicas[at].tables[TARGET] != OLD {
             return;
         }
-        if into == FEEDER && tables.replica(SOURCE, at).has(Mark::Pause) {
+        let changes_view = self.task == Task::ViewChange;
+        if into == FEEDER && !changes_view && tables.replica(SOURCE, at).has(Mark::Pause) {
             self.was_refused = true;
             return;
         }
@@ -112,7 +119,14 @@ impl Clients {
         if id.is_multiple_of(3) {
             writes.reverse();
         }
-        self.inserts.push(Insert { id, at, into, writes, is_checked: false, block: None, due_ms: 0 });
+        let is_mixed = changes_view && self.has_new_query(at) == (world.replicas[at].tables[TARGET] == OLD);
+        // Such an insert is slow to start, so that it could outlast the pause.
+        let due_ms = if is_mixed && id.is_multiple_of(2) { world.now.boot_ms + 1_000 } else { 0 };
+        self.inserts.push(Insert { id, at, into, writes, is_checked: false, is_mixed, block: None, due_ms });
+    }
+
+    pub fn has_new_query(&self, at: usize) -> bool {
+        self.queries.get(&at).is_some_and(|query| query == NEW_QUERY)
     }
 
     /// One step of an insert, which then takes `ms` until its next.
@@ -128,6 +142,7 @@ impl Clients {
             self.was_refused = true;
             return;
         }
+        self.has_mixed |= insert.is_mixed;
         if insert.writes.is_empty() {
             self.half_written.remove(&insert.id);
             self.acknowledged.insert(insert.id);

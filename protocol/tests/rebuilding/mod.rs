@@ -47,6 +47,23 @@ fn seeded_backfills_through_a_queue_give_each_result_once() {
     run::play(Task::ForwardedBackfill, fewer_seeds());
 }
 
+// proves: Y-22
+#[test]
+fn seeded_view_changes_never_pair_a_table_with_the_other_query() {
+    run::play(Task::ViewChange, fewer_seeds());
+}
+
+// proves: Y-22
+#[test]
+fn a_view_change_asks_before_it_drops_a_row_that_its_source_has_lost() {
+    for stage in [Stage::Pending, Stage::Paused] {
+        assert!(
+            changes::delete_from_the_source(Task::ViewChange, stage).contains("lost history"),
+            "{stage:?}"
+        );
+    }
+}
+
 // proves: Y-14, Y-15
 #[test]
 fn seeded_rebalances_put_each_row_on_its_shard() {
@@ -74,7 +91,7 @@ fn seeded_rebuilds_with_held_writers_refuse_no_insert() {
 // proves: Y-7, Y-12, Y-14
 #[test]
 fn backfills_and_rebalances_survive_a_crash() {
-    for task in [Task::Backfill, Task::ForwardedBackfill, Task::Rebalance] {
+    for task in [Task::Backfill, Task::ForwardedBackfill, Task::ViewChange, Task::Rebalance] {
         run::crash_at_each_step(task, 0, if number("SEEDS").is_some() { 50 } else { 3_000 });
     }
 }

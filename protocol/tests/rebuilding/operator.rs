@@ -1,7 +1,7 @@
 //! An operator process: the controllers of the TableRebuild and of its publication, as far as they choose the next pass.
 
 use super::port::Ports;
-use super::task::Task;
+use super::task::{NEW_QUERY, Task};
 use super::workload::WORKLOAD;
 use crate::support::build;
 use crate::support::repairing::Reader;
@@ -11,7 +11,7 @@ use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::ports::{ControlTable, Environment};
 use publication_protocol::driver::rebuild::{Memory, Readiness, Report, Request, Wish, pass};
 use publication_protocol::driver::{End, ObjectState, Report as Published, Tracker, publisher};
-use publication_protocol::record::rebuild::rebuild_key;
+use publication_protocol::record::rebuild::{WantedQuery, rebuild_key};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::risk::Risk;
@@ -116,6 +116,11 @@ impl Objects {
             max_chunk_rows: self.max_chunk_rows,
             max_threads: None,
             filter: None,
+            queries: Vec::from_iter(
+                (task == Task::ViewChange).then(|| WantedQuery { view: None, query: NEW_QUERY.into() }),
+            ),
+            undoes_queries: false,
+            inner_view: None,
             databases: vec![DatabaseScope::Name("db".into())],
             dropped_columns: Vec::new(),
             accepted: self.accepted.clone(),

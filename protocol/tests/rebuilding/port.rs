@@ -4,7 +4,7 @@ use super::copies::{adapt_preflight, adapt_replicas, adapt_table};
 use super::queries::Query;
 use super::servers::{Servers, number_of};
 use super::table::{Replica, hash};
-use super::task::{DISTRIBUTED, FEEDER, Task, VIEW, distributed, shard_of_server};
+use super::task::{DISTRIBUTED, FEEDER, SOURCE, Task, VIEW, distributed, shard_of_server};
 use crate::support::build::{self, OLD, TARGET};
 use crate::support::facts::table;
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
@@ -13,14 +13,14 @@ use crate::support::world::{Fault, Inner};
 use publication_protocol::admission::activity::{ActivityAnswer, ReplicaActivity, RunningQuery};
 use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::distribution::{Layout, LayoutAnswer, LayoutAsk};
-use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::admission::preflight::{Grant, PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::Now;
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
 use publication_protocol::driver::ports::{ControlTable, Environment};
 use publication_protocol::driver::rebuild::View;
 use publication_protocol::driver::rebuild::port::{
-    Change, Description, Dictionary, Effort, Logged, Merges, Order, Process, Queries, QueryLog, Rows,
-    Statement, Statements, Tables, Workloads,
+    Change, Description, Dictionary, Effort, Logged, Merges, Order, Process, Queries, QueryLog, RollupAsk,
+    RollupRows, Rows, Statement, Statements, Tables, Workloads,
 };
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::mutation::Mutation;
@@ -31,6 +31,7 @@ use publication_protocol::observation::unread::read_failure;
 use publication_protocol::rebuild::candidate::redesign::clue::Clue;
 use publication_protocol::rebuild::comparison::identity::Scan;
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::rollup::{Mismatch, Mismatches, Question, Sample, Scope};
 use publication_protocol::rebuild::space::storage::Storage;
 use publication_protocol::rebuild::table::side::Structure;
 use publication_protocol::rebuild::variants::replicate::readers::Configuration;
@@ -103,7 +104,10 @@ impl Ports {
                     let due_ms = world.now.boot_ms + if let Fault::Delayed(ms) = fault { ms } else { 0 };
                     let is_alter = matches!(
                         order.statement,
-                        Statement::Set { .. } | Statement::Reset { .. } | Statement::Workload(_)
+                        Statement::Set { .. }
+                            | Statement::Reset { .. }
+                            | Statement::Workload(_)
+                            | Statement::ModifyQuery { .. }
                     );
                     let latest_ms = if is_alter { order.by_ms + ALTER_LATE_MS_MAX } else { u64::MAX };
                     servers.late.push((due_ms.min(latest_ms), at, order.clone()));
@@ -246,8 +250,12 @@ impl FakeCatalog for Ports {
                     adapt_table(self.task, number, at, &mut table);
                     table
                 });
-            let tables =
-                stored.chain(self.task.passing_tables().into_iter().filter(|it| is_asked(&it.name.table)));
+            let mut passing = self.task.passing_tables();
+            if let Some(query) = servers.clients.queries.get(&at) {
+                let (start, _) = passing[0].create_query.split_once("SELECT").unwrap();
+                passing[0].create_query = format!("{start}{query}");
+            }
+            let tables = stored.chain(passing.into_iter().filter(|it| is_asked(&it.name.table)));
             let running =
                 servers.copies.iter().filter(|(_, copy)| copy.runs_on(at)).map(|(id, _)| (id.clone(), 0));
             Server {
@@ -410,6 +418,24 @@ impl Tables for Ports {
         panic!("{views:?} are not refreshable")
     }
 
+    async fn grants(&self, _: &ServerUuid, _: Option<&str>) -> Result<Vec<Grant>, Finding> {
+        let (grantee, access) = ("operator".into(), "ALL".into());
+        Ok(vec![Grant {
+            grantee,
+            own: true,
+            access,
+            database: None,
+            table: None,
+            column: None,
+            revoked: false,
+            wildcard: false,
+        }])
+    }
+
+    async fn mentions(&self, tables: &[TableName]) -> Result<Vec<String>, Finding> {
+        panic!("{tables:?} are no inner tables")
+    }
+
     async fn merges(&self, tables: &[TableName]) -> Result<Merges, Finding> {
         let mut all = Merges::new();
         self.with(|world, servers| {
@@ -490,6 +516,35 @@ impl Rows for Ports {
 
     fn listing(&self, _: &Method, _: &Scan) -> Option<String> {
         None
+    }
+}
+
+/// Each id is a key.
+impl RollupRows for Ports {
+    async fn rollup(&self, _: &ServerUuid, _: &Scope, _: &RollupAsk) -> Result<Vec<String>, QueryError> {
+        Ok(Vec::new())
+    }
+
+    async fn mismatches(
+        &self,
+        server: &ServerUuid,
+        _: &Scope,
+        _: &Question,
+    ) -> Result<Vec<Mismatches>, QueryError> {
+        let read = |_: &mut Inner, servers: &mut Servers, at: usize| {
+            let [stored, source] =
+                [OLD, SOURCE].map(|table| BTreeSet::from_iter(servers.tables.replica(table, at).ids(None)));
+            let sample = |id: &u64| Sample { key_hash: *id, values_hash: 0, key: String::new() };
+            let samples = Vec::from_iter(stored.difference(&source).map(sample));
+            let (partition, keys) = ("0".to_owned(), samples.len() as u64);
+            Vec::from_iter((keys > 0).then_some(Mismatches {
+                partition,
+                kind: Mismatch::OnlyStored,
+                keys,
+                samples,
+            }))
+        };
+        self.on(server, read).await.ok_or(QueryError::NoAnswer)
     }
 }
 

@@ -197,6 +197,9 @@ impl Queries for Query<'_> {
     }
 
     async fn text(self, of: TextOf) -> Answer<Option<String>> {
+        if let TextOf::Formatted(query) = of {
+            return Ok(Some(query));
+        }
         assert_eq!(of, TextOf::OwnZone);
         self.of_both(|_| Ok(Some("UTC".into()))).await
     }

@@ -265,6 +265,9 @@ impl Run {
             if self.ports.task == Task::HeldRebuild && servers.clients.was_refused {
                 return Err("an insert in the workload was refused".to_owned());
             }
+            if servers.clients.has_mixed {
+                return Err("an insert has run with the query of the other table".to_owned());
+            }
             servers.violation.take().map_or(Ok(self.objects.is_over), Err)
         })
     }
@@ -313,6 +316,9 @@ impl Run {
             for (at, replica) in world.replicas.iter().enumerate().take(task.servers()) {
                 if replica.tables[TARGET] != table {
                     return Err(format!("{ending}, and server {at} serves the other table"));
+                }
+                if task == Task::ViewChange && servers.clients.has_new_query(at) != (table == NEW) {
+                    return Err(format!("{ending}, and server {at} has the other query"));
                 }
                 while servers.tables.replica_mut(table, at).work() {}
                 self.oracle
@@ -365,7 +371,7 @@ fn reachable(task: Task) -> BTreeSet<&'static str> {
     let common = ["switched", "cancelled", "backed out", "copied again", "sliced", "late statement"];
     let own: &[&str] = match task {
         Task::Rebuild | Task::HeldRebuild => &["failed audit", "repeated delete"],
-        Task::Backfill => &["lost history", "kept history"],
+        Task::Backfill | Task::ViewChange => &["lost history", "kept history"],
         Task::ForwardedBackfill => &["lost history", "kept history", "flushed"],
         Task::Rebalance => &["failed audit", "flushed"],
         Task::Union | Task::ShardedUnion => &["failed audit", "further copy"],

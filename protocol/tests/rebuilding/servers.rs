@@ -118,6 +118,10 @@ impl Servers {
             }
             Statement::Workload(definition) => self.workloads[at].define(definition),
             Statement::Create(_) | Statement::Drop(_) => panic!("the author owns the candidate"),
+            Statement::ModifyQuery { query, .. } => drop(self.clients.queries.insert(at, query.clone())),
+            Statement::Link { .. } | Statement::Exchange(..) | Statement::Rename { .. } => {
+                panic!("the view has TO")
+            }
             Statement::Fill { .. } => panic!("a rebuild computes no rollup"),
             Statement::Move { .. } => panic!("the servers have one disk"),
             Statement::Merge(_) => panic!("no table has enough parts for a rest"),

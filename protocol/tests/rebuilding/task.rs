@@ -21,6 +21,7 @@ pub const TWO_SHARDS: &[u32] = &[REPLICAS as u32, 1];
 const ONE_SHARD: &[u32] = &[REPLICAS as u32];
 /// The view of a backfill leaves out the multiples of this.
 const FILTERED: u64 = 7;
+pub const NEW_QUERY: &str = "SELECT id, day FROM db.feed WHERE (id % 7) > 0";
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Task {
@@ -32,6 +33,8 @@ pub enum Task {
     Backfill,
     /// The same on two shards, with a view that writes through the Distributed table.
     ForwardedBackfill,
+    /// A backfill that gives the view another query for the same rows.
+    ViewChange,
     /// The second shard is younger than some rows, and than some queued inserts.
     Rebalance,
     /// Each replica has its own plain copy of the target, with its own clients.
@@ -46,7 +49,7 @@ pub fn shard_of_server(at: usize) -> usize {
 
 impl Task {
     pub fn is_backfill(self) -> bool {
-        matches!(self, Self::Backfill | Self::ForwardedBackfill)
+        matches!(self, Self::Backfill | Self::ForwardedBackfill | Self::ViewChange)
     }
 
     pub fn is_union(self) -> bool {
@@ -66,7 +69,7 @@ impl Task {
     /// The number of replicas of each shard, if the tables have another UUID on each server.
     pub fn shards(self) -> Option<&'static [u32]> {
         match self {
-            Self::Rebuild | Self::HeldRebuild | Self::Backfill => None,
+            Self::Rebuild | Self::HeldRebuild | Self::Backfill | Self::ViewChange => None,
             Self::Union => Some(ONE_SHARD),
             Self::ForwardedBackfill | Self::Rebalance | Self::ShardedUnion => Some(TWO_SHARDS),
         }
@@ -99,7 +102,7 @@ impl Task {
     pub fn flow(self) -> Flow<BTreeSet<String>, TableName> {
         match self {
             Self::Rebuild | Self::HeldRebuild => Flow::PLAIN,
-            Self::Backfill | Self::ForwardedBackfill => {
+            Self::Backfill | Self::ForwardedBackfill | Self::ViewChange => {
                 Flow { origin: Origin::Views(BTreeSet::new()), ..Flow::PLAIN }
             }
             Self::Rebalance => {

@@ -60,7 +60,7 @@ pub use publication_status::{
 pub(crate) use rebuild::{
     Backfill, Cutover, REBUILD_CHANGE_BYTES_MAX, REBUILD_CHANGES_MAX, REBUILD_COPIES_MAX, REBUILD_FINALIZER,
     REBUILD_VOLUMES_MAX, REBUILD_WRITERS_MAX, Rebalance, RebuildComparison, RebuildDefinition, RebuildPhase,
-    RebuildRef, RebuildRisk, Replicate, TableRebuild, TableRebuildSpec, TableRebuildStatus,
+    RebuildRef, RebuildRisk, Replicate, TableRebuild, TableRebuildSpec, TableRebuildStatus, ViewQuery,
 };
 pub(crate) use rebuild_progress::{RebuildProgress, RebuildSize, RebuildStep, RebuildVolume};
 pub use references::Reference;

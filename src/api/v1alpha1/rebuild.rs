@@ -54,13 +54,13 @@ pub(crate) const REBUILD_CHANGE_BYTES_MAX: usize = 1024;
 #[x_kube(validation = Rule::new(
     "self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && \
      (!has(self.candidate) || !has(oldSelf.candidate) || self.candidate == oldSelf.candidate) && \
-     [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance), has(self.where), has(self.replicate)] == \
-     [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance), has(oldSelf.where), has(oldSelf.replicate)]"
+     [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance), has(self.where), has(self.replicate), has(self.toTable)] == \
+     [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance), has(oldSelf.where), has(oldSelf.replicate), has(oldSelf.toTable)]"
 ).message(
     "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows, maxThreads, accept and backfill.keepPartitions can change: create a new TableRebuild for the rest"
 ))]
 #[x_kube(validation = Rule::new(
-    "has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance) || has(self.where) || has(self.replicate)"
+    "has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance) || has(self.where) || has(self.replicate) || has(self.toTable)"
 ).field_path(".definition").message(
     "definition: a rebuild needs exactly one new table (Y-16): give either definition, or a candidate that you have created"
 ))]
@@ -81,6 +81,12 @@ pub(crate) const REBUILD_CHANGE_BYTES_MAX: usize = 1024;
 ).field_path(".replicate").message(
     "replicate: nothing else changes (Y-21): leave out definition, columns, dropColumns, where, backfill and rebalance, and give those a rebuild of their own"
 ))]
+#[x_kube(validation = Rule::new("!has(self.toTable) || !(has(self.candidate) || has(self.columns))").field_path(".toTable").message(
+    "toTable: the table does not exist yet (Y-23): leave out candidate and columns, and use definition"
+))]
+#[x_kube(validation = Rule::new("!has(self.where) || !has(self.backfill) || !(has(self.backfill.views) || has(self.backfill.undo))").field_path(".where").message(
+    "where: a new query selects its own rows (Y-22): leave out where, and put the condition into the query"
+))]
 pub(crate) struct TableRebuildSpec {
     /// The PublicationCluster. The access entry of this namespace and database must have a `rebuildUser`.
     pub cluster_ref: ClusterRef,
@@ -90,6 +96,12 @@ pub(crate) struct TableRebuildSpec {
     /// The table that takes the inserts. On shards, the local table.
     #[schemars(length(min = 1, max = 200))]
     pub target: String,
+    /// If `target` is a materialized view without `TO`: the name of a new table, which first gets the view's rows and becomes its `TO` table.
+    /// The rest of the spec then applies to that table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 150))]
+    #[x_kube(validation = rules::immutable("toTable", "create a new TableRebuild"))]
+    pub to_table: Option<String>,
     /// The new table, which the `rebuildUser` creates. What is left out stays as the target has it. With `backfill`, `rebalance` or `replicate`, none is needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rules::immutable("definition", "create a new TableRebuild"))]
@@ -120,6 +132,12 @@ pub(crate) struct TableRebuildSpec {
     pub filter: Option<String>,
     /// Fills the candidate from the materialized views that write to the target, instead of from the target's rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = Rule::new("has(self.views) == has(oldSelf.views) && has(self.undo) == has(oldSelf.undo)").message(
+        "backfill: only keepPartitions can change: create a new TableRebuild for the rest"
+    ))]
+    #[x_kube(validation = Rule::new("!(has(self.views) && has(self.undo))").message(
+        "backfill: undo takes the earlier queries (Y-22): leave out views"
+    ))]
     pub backfill: Option<Backfill>,
     /// Sends each row to the shard that a Distributed table selects. It needs `MixedReads` in `accept`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -192,13 +210,52 @@ pub(crate) struct RebuildDefinition {
     pub sql: Option<String>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Backfill {
     /// Partitions of the target that are copied as they are and get no recomputed rows, each by its `partition_id` in `system.parts`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 3000), inner(length(min = 1, max = 200)))]
     pub keep_partitions: Vec<String>,
+    /// Views that get a new query. The table is computed with it, and the view gets it at the switch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 16))]
+    #[x_kube(validation = rules::immutable("backfill.views", "create a new TableRebuild"))]
+    pub views: Vec<ViewQuery>,
+    /// Gives the views the queries that they had before the last rebuild of the target.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[x_kube(validation = rules::immutable("backfill.undo", "create a new TableRebuild"))]
+    pub undo: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ViewQuery {
+    /// The view, with or without its database. It is needed only if several views write to the target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 401))]
+    pub name: Option<String>,
+    /// One SELECT over the view's present source.
+    #[schemars(length(min = 1, max = 32_768))]
+    pub query: String,
+}
+
+impl TableRebuildSpec {
+    /// The table that is rebuilt.
+    pub(crate) fn table(&self) -> &String {
+        self.to_table.as_ref().unwrap_or(&self.target)
+    }
+
+    pub(crate) fn queries(&self) -> &[ViewQuery] {
+        self.backfill.as_ref().map_or(&[], |backfill| &backfill.views)
+    }
+
+    pub(crate) fn undoes_queries(&self) -> bool {
+        self.backfill.as_ref().is_some_and(|backfill| backfill.undo)
+    }
+
+    pub(crate) fn changes_views(&self) -> bool {
+        !self.queries().is_empty() || self.undoes_queries()
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]

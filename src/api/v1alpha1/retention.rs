@@ -49,6 +49,9 @@ pub struct RetainedStatus {
     /// Somebody wrote to the table while it was replaced, so only a person drops it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_late_writes: bool,
+    /// The views that filled it have got other queries since, so `rebuild --undo` takes the place of a rollback.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub views_changed: bool,
     /// Set if the table holds only some partitions of the target: how many.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_count: Option<i64>,

@@ -258,6 +258,13 @@ async fn how_to_keep(submission: &Submission<'_>, table: &Table, old: &str) -> R
     let which = format!("{} -n {}", shell_word(&table.name()), submission.namespace());
     let undo = format!("run `publication-operator rebuild {which} --undo`");
     Ok(match rebuild.map(|it| &it.spec) {
+        Some(spec) if spec.changes_views() => {
+            let why = "a rollback has no pause in which to give the views their old queries";
+            return Err(Stop::Refused(format!(
+                "{} got new queries, and {why}. To go back, {undo}",
+                table.name()
+            )));
+        }
         Some(spec) if spec.backfill.is_some() => {
             format!("To keep them, restore the views, and run `publication-operator backfill {which}`")
         }

@@ -15,6 +15,7 @@ use std::time::Duration;
 use strum::VariantNames;
 
 const CHANGE: &str = "The new definition";
+const QUERY: &str = "The new query";
 const PACE: &str = "For a new or a running rebuild";
 const CONTROL: &str = "For a running rebuild";
 
@@ -27,8 +28,8 @@ const CONTROL: &str = "For a running rebuild";
 pub(in crate::cli) struct Args {
     #[command(flatten)]
     pub(super) definition: Definition,
-    /// Go back to the definition from before the last rebuild. The rows that arrived since are kept.
-    #[arg(long, conflicts_with_all = ["order_by", "partition_by", "engine", "definition", "where"], group = "change", help_heading = CHANGE)]
+    /// Go back to the definition, and to the views' queries, from before the last rebuild. The rows that arrived since are kept.
+    #[arg(long, conflicts_with_all = ["order_by", "partition_by", "engine", "definition", "where", "to_table"], group = "change", help_heading = CHANGE)]
     pub(super) undo: bool,
     /// The value of a column of the new table, as SQL over the old row, such as 'user_id=uid'. Repeatable.
     #[arg(long, value_name = "COLUMN=SQL", value_parser = assignment, group = "change", help_heading = CHANGE)]
@@ -44,7 +45,9 @@ pub(in crate::cli) struct Args {
     /// For a running backfill: more partitions that it keeps as they are, by their ids.
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = Text::new(), group = "pace", help_heading = CONTROL)]
     pub(super) keep_partitions: Vec<String>,
-    // Only the commands of these names set the next three.
+    // Only the commands of these names set the next four.
+    #[arg(skip)]
+    pub(super) query: NewQuery,
     #[arg(skip)]
     pub(super) backfill: bool,
     #[arg(skip)]
@@ -62,9 +65,29 @@ pub(in crate::cli) struct Backfill {
     #[arg(id = "where", long = "where", value_name = "SQL", value_parser = Text::new(), group = "change")]
     filter: Option<String>,
     #[command(flatten)]
+    query: NewQuery,
+    /// Succeed without a copy if the view has this query and the table this definition, and follow an equal backfill that is running.
+    #[arg(long, requires = "new_query", help_heading = QUERY)]
+    if_changed: bool,
+    #[command(flatten)]
     common: Common,
     #[command(flatten)]
     definition: Definition,
+}
+
+#[derive(Debug, Default, clap::Args)]
+#[group(skip)]
+#[command(group = ArgGroup::new("new_query").args(["sql", "query_file"]).conflicts_with("where"))]
+pub(in crate::cli) struct NewQuery {
+    /// The view's new SELECT, over the same source. The table is computed with it, and the view gets it at the switch.
+    #[arg(id = "sql", long = "query", value_name = "SQL", value_parser = Text::new(), group = "change", help_heading = QUERY)]
+    pub(super) sql: Option<String>,
+    /// A file with that SELECT; `-` reads standard input.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, group = "change", help_heading = QUERY)]
+    pub(super) query_file: Option<PathBuf>,
+    /// The view that gets it, if several write to the table.
+    #[arg(long, value_name = "NAME", value_parser = Text::new(), requires = "new_query", help_heading = QUERY)]
+    pub(super) view: Option<String>,
 }
 
 #[derive(Debug, clap::Args)]
@@ -122,6 +145,9 @@ pub(in crate::cli) struct Common {
     /// Database of the table. Needed only if either name has a dot.
     #[arg(long, value_name = "NAME")]
     pub(super) database: Option<String>,
+    /// For a materialized view without TO: the name of a new table that first gets its rows, and becomes its TO table.
+    #[arg(long, value_name = "NAME", value_parser = Text::new(), group = "change")]
+    pub(super) to_table: Option<String>,
     #[arg(cluster_option())]
     pub(super) cluster: Option<ClusterRef>,
     #[arg(namespace_option())]
@@ -210,8 +236,8 @@ impl From<Replicate> for Args {
 }
 
 impl From<Backfill> for Args {
-    fn from(Backfill { keep_partitions, filter, common, definition }: Backfill) -> Self {
-        Self { keep_partitions, filter, definition, ..Self::without_change(common) }
+    fn from(Backfill { keep_partitions, filter, query, if_changed, common, definition }: Backfill) -> Self {
+        Self { keep_partitions, filter, query, if_changed, definition, ..Self::without_change(common) }
     }
 }
 
@@ -231,6 +257,7 @@ impl Args {
             filter: None,
             if_changed: false,
             keep_partitions: Vec::new(),
+            query: NewQuery::default(),
             backfill: false,
             rebalance: false,
             replicate: false,

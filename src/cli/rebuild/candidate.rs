@@ -3,7 +3,7 @@
 use super::cancel::UUIDS_ANNOTATION;
 use super::follow::in_lines;
 use super::subject::Subject;
-use crate::api::{Rebalance, RebuildDefinition, TableRebuild};
+use crate::api::{Rebalance, RebuildDefinition, RetainedStatus, TableRebuild};
 use crate::author::Session;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
@@ -33,6 +33,10 @@ pub(super) async fn create(
     if args.rebalance {
         manifest["spec"]["rebalance"] = json!(kube.unless_interrupted(distributed(subject, session)).await?);
     }
+    let undoes_queries = args.undo && replaced(subject)?.views_changed;
+    if undoes_queries {
+        manifest["spec"]["backfill"] = json!({"undo": true});
+    }
     let (target, definition) = kube
         .unless_interrupted(async {
             kube.post::<TableRebuild>(&manifest, DRY_RUN).await?;
@@ -44,13 +48,21 @@ pub(super) async fn create(
         // A signal does not interrupt the CREATE, which could otherwise reach the servers after the DROP.
         candidate.create_as(&definition, args.undo).await?;
         let new = kube.unless_interrupted(subject.read(session, &name)).await?;
-        if args.keeps_values() && target.is_already(session, &new, &args.definition.drop_column).await? {
+        if undoes_queries {
+            // The views compute every column again.
+            manifest["spec"]["dropColumns"] = json!(target.columns_lost_in(&new));
+            let queries = "the views get the queries that they had before".to_owned();
+            show_changes(subject, &[target.difference(&new)?, vec![queries]].concat());
+        } else if args.keeps_values()
+            && target.is_already(session, &new, &args.definition.drop_column).await?
+        {
             if args.undo {
                 not_undone(subject, &new)?.iter().for_each(|line| note(&format!("{line}.")));
             }
             return Ok(None);
+        } else {
+            show_changes(subject, &compare(subject, &target, &new)?);
         }
-        show_changes(subject, &compare(subject, &target, &new)?);
         if new.has_ttl_from_a_dictionary() {
             note("warning: the TTL reads a dictionary, so the rebuildUser needs the grant dictGet on it.");
         }
@@ -112,7 +124,7 @@ async fn design(
         check_dropped(subject, &target)?;
     }
     let sql = if args.undo {
-        target.redesigned_like(session, replaced_table(subject)?).await?
+        target.redesigned_like(session, &replaced(subject)?.table).await?
     } else {
         target.redesigned(session, &redesign(definition), &args.definition.drop_column).await?
     };
@@ -126,7 +138,7 @@ fn check_dropped(subject: &Subject<'_>, target: &Target) -> Result<(), Stop> {
 }
 
 /// Y-14: Finds the Distributed table that the command names, or else the only one over the target.
-async fn distributed(subject: &Subject<'_>, session: &Session) -> Result<Rebalance, Stop> {
+pub(super) async fn distributed(subject: &Subject<'_>, session: &Session) -> Result<Rebalance, Stop> {
     let Subject { args, table, .. } = subject;
     let over = distributed_over(session, &table.database, &table.target).await?.into_iter();
     let all = Vec::from_iter(over.map(|(database, target)| Table { database, target, ..table.clone() }));
@@ -150,7 +162,7 @@ async fn distributed(subject: &Subject<'_>, session: &Session) -> Result<Rebalan
 }
 
 /// Y-10: the table that the live one has replaced in a rebuild.
-fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
+fn replaced<'a>(subject: &'a Subject<'_>) -> Result<&'a RetainedStatus, Stop> {
     let all = published(&subject.publications);
     let found = all.last().and_then(|(_, last)| {
         let (_, rebuild) =
@@ -161,7 +173,7 @@ fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
     if found.is_some_and(|kept| statuses.any(|it| it.retained_table.as_ref() == Some(&kept.table))) {
         return Err(Stop::Refused(format!("--undo: {}", no_way_back(&subject.table.name()))));
     }
-    found.map(|kept| kept.table.as_str()).ok_or_else(|| {
+    found.ok_or_else(|| {
         Stop::Refused(format!(
             "--undo: no rebuild in namespace {} made the present {} and still retains its old table. Pass the old definition as --definition",
             subject.kube.namespace(),
@@ -172,7 +184,7 @@ fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
 
 /// An undo copies the present values, also those that the last rebuild has computed, and only the present rows.
 fn not_undone(subject: &Subject<'_>, restored: &Target) -> Result<Vec<String>, Stop> {
-    let replaced = replaced_table(subject)?;
+    let replaced = replaced(subject)?.table.as_str();
     let has_replaced_it = |it: &&TableRebuild| {
         it.status.iter().any(|status| status.retained_table.as_deref() == Some(replaced))
     };

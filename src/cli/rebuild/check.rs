@@ -24,7 +24,7 @@ pub(super) fn advice(object: &TableRebuild, status: &TableRebuildStatus) -> Opti
         return None;
     }
     let [old, new] =
-        [status.retained_table.as_ref()?, &spec.target].map(|table| written(&spec.database, table));
+        [status.retained_table.as_ref()?, spec.table()].map(|table| written(&spec.database, table));
     let mut command = format!("publication-operator diff {old} {new} --allow-new-rows");
     command.extend(spec.filter.iter().map(|filter| format!(" --where {}", shell_word(filter))));
     command.extend(ignored.iter().map(|column| format!(" --ignore-column {}", shell_word(column))));

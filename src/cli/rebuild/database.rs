@@ -8,6 +8,7 @@ use crate::api::TableRebuild;
 use crate::cli::exit::{COULD_NOT_TELL, NOT_FINISHED, REFUSED};
 use crate::cli::failure::Stop;
 use crate::cli::output::{Format, note, screen, tell};
+use crate::cli::printed::shell_word;
 use crate::cli::publish::Place;
 use crate::cli::submit::Kube;
 use crate::cli::target::{has_ended, qualified, reference};
@@ -35,7 +36,8 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
         if is_inner {
             let command = command("replicate", &subject.table, kube.namespace());
             remaining.push(format!(
-                "{command}  # a view with an inner table; this prints how to give it one of its own"
+                "{command} --to-table {}  # a view without TO, which first gets a table of its own",
+                shell_word(&format!("{}_data", args.target))
             ));
             continue;
         }

@@ -13,7 +13,10 @@ pub(super) fn preview(spec: &TableRebuildSpec, status: &TableRebuildStatus) -> S
     }
     let limit = if spec.filter.is_some() { "at most " } else { "" };
     let (rows, bytes) = (status.rows_left.unwrap_or(0), size(status.bytes_left.unwrap_or(0)));
-    lines.push(format!("To copy: {limit}{}, {bytes} uncompressed.", amount(rows, "row")));
+    lines.push(match spec.to_table.as_ref().filter(|_| status.publication.is_none()) {
+        Some(table) => format!("The view's rows are linked into {table}, and not copied. Any further change is checked afterwards."),
+        None => format!("To copy: {limit}{}, {bytes} uncompressed.", amount(rows, "row")),
+    });
     let writers = if status.writers.is_empty() { "none".to_owned() } else { status.writers.join("\n  ") };
     lines.push(format!("Writers of the last hour:\n  {writers}"));
     lines.extend(status.volumes.iter().map(room));

@@ -57,7 +57,14 @@ pub(super) fn unchanged(subject: &Subject<'_>) -> Result<u8, Stop> {
         } else {
             "With --if-changed, that is a success"
         };
-        return Err(Stop::Refused(format!("{} has this definition already. {remedy}", subject.table.name())));
+        let name = subject.table.name();
+        return Err(Stop::Refused(if subject.args.has_query() {
+            format!(
+                "{name} has this query and definition already. {remedy}. To compute its rows again, leave out the query"
+            )
+        } else {
+            format!("{name} has this definition already. {remedy}")
+        }));
     }
     let ready = json!({"type": ConditionType::Ready.as_str(), "status": "True", "reason": Reason::UNCHANGED.as_str()});
     let status =
@@ -139,6 +146,9 @@ fn summary(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     let (command, follow) = (typed(command_of(spec), object), typed("rebuild", object));
     match status.outcome {
         Some(Outcome::Succeeded) if is_unchanged(status) => nothing_to_do(&name, status.replicated),
+        Some(Outcome::Succeeded) if spec.to_table.is_some() && status.retained_table.is_none() => {
+            format!("{problem}. {}", pauses(object, status))
+        }
         Some(Outcome::Succeeded) => {
             switched(object, status) + &check::advice(object, status).unwrap_or_default()
         }
@@ -344,11 +354,28 @@ fn left_behind(status: &TableRebuildStatus) -> String {
     .unwrap_or_default()
 }
 
+fn shown(ms: i64) -> String {
+    seconds(Duration::from_millis(ms.unsigned_abs()))
+}
+
+fn pauses(object: &TableRebuild, status: &TableRebuildStatus) -> String {
+    let pauses = Vec::from_iter(status.pause_milliseconds.iter().copied().map(shown)).join(" and ");
+    if pauses.is_empty() && is_restored(object) {
+        "This object was restored from a backup, and not run again.".to_owned()
+    } else {
+        format!("Inserts were paused for {pauses}.")
+    }
+}
+
 fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
-    let shown = |ms: &i64| seconds(Duration::from_millis(ms.unsigned_abs()));
-    let (has, more) = if object.spec.backfill.is_some() {
+    let (has, more) = if object.spec.changes_views() {
+        (
+            "the rows of its views' new queries on every replica",
+            format!(" To go back: {} --undo", typed("rebuild", object)),
+        )
+    } else if object.spec.backfill.is_some() {
         ("the rows of its views on every replica", String::new())
-    } else if let Some(mixed) = status.mixed_reads_milliseconds.as_ref().map(shown) {
+    } else if let Some(mixed) = status.mixed_reads_milliseconds.map(shown) {
         ("each row on its shard", format!("\nReads across shards could be wrong for at most {mixed}."))
     } else if !status.copies.is_empty() {
         (
@@ -360,12 +387,7 @@ fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     } else {
         ("its new definition on every replica", way_back(object))
     };
-    let pauses = Vec::from_iter(status.pause_milliseconds.iter().map(shown)).join(" and ");
-    let how = if pauses.is_empty() && is_restored(object) {
-        "This object was restored from a backup, and not run again.".to_owned()
-    } else {
-        format!("Inserts were paused for {pauses}.")
-    };
+    let how = pauses(object, status);
     format!(
         "{} has {has}. {how}\n{}{}{}The old table is retained as {}.{more}",
         Table::of_rebuild(object).name(),

@@ -8,6 +8,7 @@ use crate::cli::exit::NOT_FINISHED;
 use crate::cli::failure::{Failure, Stop};
 use crate::cli::inspect::Cluster;
 use crate::cli::output::{note, tell};
+use crate::cli::target::Table;
 use crate::clickhouse::rebuild::Servers;
 use crate::clickhouse::{Authority, DistributedDdl};
 use crate::cluster_access::credentials::deadlines;
@@ -37,7 +38,9 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(300);
 
 pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
-    let (table, reference) = (&subject.table, subject.table.cluster_ref());
+    // The record of a view without TO is that of its new table.
+    let table = &subject.latest.as_ref().map_or_else(|| subject.table.clone(), Table::of_rebuild);
+    let reference = table.cluster_ref();
     let cluster =
         Cluster::connect(subject.kube.client().clone(), reference.namespace_or(""), &reference.name).await?;
     let name = cluster.record_name(&table.database, &table.target)?;

@@ -2,7 +2,7 @@
 //!
 //! `args` has their options, and `subject` finds the table. With a new definition, `start` creates the object, whose fields come from `spec`. If there is a
 //! ClickHouse login, it first creates the `candidate`. Without a definition, the options change, `cancel` or `lift` the table's last
-//! rebuild. Then `follow` shows its progress. `options` refuses what does not go together (Y-1 to Y-21).
+//! rebuild. Then `follow` shows its progress. `options` refuses what does not go together (Y-1 to Y-23).
 
 mod args;
 mod cancel;
@@ -14,6 +14,7 @@ mod follow;
 mod lift;
 mod migration;
 mod options;
+mod queries;
 mod spec;
 mod start;
 mod subject;

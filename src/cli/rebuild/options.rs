@@ -1,9 +1,10 @@
 //! Says what the options ask for, and refuses those that do not go together.
 
 use super::args::{Args, Definition};
-use crate::api::{RebuildRisk, TableRebuild};
+use crate::api::{RebuildRisk, TableRebuild, ViewQuery};
 use crate::cli::failure::Stop;
 use crate::cli::output::Format;
+use crate::cli::publish;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -36,6 +37,8 @@ impl Args {
             "a risk about rows is accepted"
         } else if self.needs_a_rebuild() || self.manual || self.no_wait {
             "a rebuild is controlled or left running"
+        } else if self.to_table.is_some() {
+            "a view gets a table"
         } else if self.output != Format::Table || !self.checks.list()?.is_empty() {
             "--output and checks are given"
         } else {
@@ -61,7 +64,23 @@ impl Args {
             || engine.is_some()
             || file.is_some()
             || !drop_column.is_empty();
-        has_definition || self.undo || self.replicate || !self.keeps_values()
+        has_definition
+            || self.has_query()
+            || self.to_table.is_some()
+            || self.undo
+            || self.replicate
+            || !self.keeps_values()
+    }
+
+    pub(super) fn has_query(&self) -> bool {
+        self.query.sql.is_some() || self.query.query_file.is_some()
+    }
+
+    /// Gives `spec.backfill.views`.
+    pub(super) fn read_queries(&self) -> Result<Vec<ViewQuery>, Stop> {
+        let file = self.query.query_file.as_deref().map(|file| publish::read("--query-file", file));
+        let query = file.transpose()?.or(self.query.sql.clone());
+        Ok(Vec::from_iter(query.map(|query| ViewQuery { name: self.query.view.clone(), query })))
     }
 
     /// Whether the rebuild changes nothing but the definition.

@@ -2,22 +2,23 @@
 
 use super::Args;
 use super::subject::Subject;
-use crate::api::{Backfill, Cutover, Replicate, Retain, TableRebuildSpec};
+use crate::api::{Backfill, Cutover, Replicate, Retain, TableRebuildSpec, ViewQuery};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
 /// A new rebuild is suspended, so that the operator checks it and leaves the target alone.
-pub(super) fn new(subject: &Subject<'_>) -> TableRebuildSpec {
+pub(super) fn new(subject: &Subject<'_>, views: Vec<ViewQuery>) -> TableRebuildSpec {
     let (args, table) = (subject.args, &subject.table);
     let fixed = TableRebuildSpec {
         cluster_ref: table.cluster_ref(),
         database: table.database.clone(),
         target: table.target.clone(),
+        to_table: args.to_table.clone(),
         approval: args.approval,
         drop_columns: args.definition.drop_column.clone(),
         columns: args.set.iter().cloned().collect(),
         filter: args.filter.clone(),
-        backfill: args.backfill.then(|| Backfill { keep_partitions: Vec::new() }),
+        backfill: args.backfill.then(|| Backfill { views, ..Backfill::default() }),
         replicate: args.replicate.then_some(Replicate {}),
         retain: args.retain.map(Retain::of),
         suspend: true,

@@ -3,7 +3,7 @@
 use super::cancel::{cancel, only};
 use super::follow::{POLL_MS, current, is_suspended, is_unchanged, problem};
 use super::subject::Subject;
-use super::{candidate, figures, has_ended, migration, spec};
+use super::{candidate, figures, has_ended, migration, queries, spec};
 use crate::api::{Check, Rebalance, RebuildDefinition, TableRebuild, TableRebuildSpec, TableRebuildStatus};
 use crate::cli::confirm;
 use crate::cli::failure::Stop;
@@ -12,7 +12,6 @@ use crate::cli::submit::{check_no_secret, labelled};
 use crate::cluster_access::rebuild::flow;
 use crate::wait::Wait;
 use kube::ResourceExt;
-use publication_protocol::record::rebuild::Flow;
 use publication_protocol::types::canonical::Canonical;
 use serde_json::{Value, json};
 use std::io::stderr;
@@ -34,11 +33,12 @@ pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<O
         engine: args.definition.engine.clone(),
         sql: args.definition.file.as_deref().map(migration::read).transpose()?,
     };
+    let spec = spec::new(subject, args.read_queries()?);
     if let Some(running) = subject.latest.as_ref().filter(|it| !has_ended(it)) {
-        return join(subject, running, &definition, checks).await.map(Some);
+        return join(subject, running, (&spec, &definition), checks).await.map(Some);
     }
     let name = labelled(&table.target, &format!("rebuild-{:08x}", rand::random::<u32>()));
-    let mut manifest = json!(TableRebuild::new(&name, spec::new(subject)));
+    let mut manifest = json!(TableRebuild::new(&name, spec));
     if !args.undo {
         manifest["metadata"]["annotations"] = json!({DEFINITION_ANNOTATION: digest(&definition)});
     }
@@ -50,16 +50,25 @@ pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<O
         manifest["spec"]["checks"] = Value::Array(checks);
     }
     check_no_secret(
+        &manifest["spec"]["backfill"],
+        "Move that part into a dictionary, or into the DEFAULT of a column",
+    )?;
+    check_no_secret(
         &manifest["spec"],
         "Compute the value in the DEFAULT of a new column instead, and pass the table as --definition",
     )?;
-    // The operator defines the candidate of `replicate`. Only ClickHouse knows the old definition for an undo, and the Distributed table for a rebalance.
+    let changes_a_view = args.has_query() || args.to_table.is_some();
+    // The operator defines the candidate of `replicate`, and for a change of a view. Only ClickHouse knows the old definition for an undo, and the Distributed table for a rebalance.
     let object = if args.replicate {
         Some(candidate::post(subject, &manifest).await?)
-    } else if args.connection.has_login() || args.undo || args.rebalance {
+    } else if (args.connection.has_login() || args.undo || args.rebalance) && !changes_a_view {
         candidate::create(subject, manifest, definition).await?
     } else {
         manifest["spec"]["definition"] = json!(definition);
+        if args.rebalance {
+            let session = args.connection.session_for("the Distributed table is found")?;
+            manifest["spec"]["rebalance"] = json!(candidate::distributed(subject, &session).await?);
+        }
         check_no_secret(
             &manifest["spec"],
             "Set CLICKHOUSE_URL and CLICKHOUSE_USER, so that the command creates the table itself",
@@ -78,7 +87,7 @@ fn digest(definition: &RebuildDefinition) -> String {
 async fn join(
     subject: &Subject<'_>,
     running: &TableRebuild,
-    definition: &RebuildDefinition,
+    (own, definition): (&TableRebuildSpec, &RebuildDefinition),
     checks: Vec<Value>,
 ) -> Result<TableRebuild, Stop> {
     let (spec, name) = (&running.spec, running.name_any());
@@ -87,7 +96,8 @@ async fn join(
         && spec.drop_columns == subject.args.definition.drop_column
         && spec.filter == subject.args.filter
         && spec.columns.is_empty()
-        && flow(spec) == Flow::PLAIN;
+        && (spec.queries(), &spec.to_table) == (own.queries(), &own.to_table)
+        && flow(spec) == flow(own);
     if !(subject.args.if_changed && is_equal) {
         return Err(Stop::Refused(format!(
             "TableRebuild {name} is rebuilding {} already. Follow it with `{}`, or add --cancel to that",
@@ -97,7 +107,7 @@ async fn join(
     }
     let (already, command) =
         (format!("TableRebuild {name} is making this change already"), subject.command());
-    if let Some(field) = other_term(spec, &spec::new(subject), checks) {
+    if let Some(field) = other_term(spec, own, checks) {
         return Err(Stop::Refused(format!(
             "{already}, but differs in spec.{field}. Follow it with `{command}`, or add --cancel to that"
         )));
@@ -152,6 +162,7 @@ async fn ask_and_resume(subject: &Subject<'_>, object: &TableRebuild) -> Result<
         if object.spec.candidate.is_none() {
             candidate::show_changes(subject, &status.changes);
         }
+        queries::show(subject, &object.spec).await;
         note(&figures::preview(&object.spec, &status));
         consent(subject).await.map(|()| Some(status))
     };

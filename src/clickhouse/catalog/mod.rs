@@ -11,6 +11,7 @@ mod deadlines;
 mod deletions;
 mod distribution;
 mod first_reads;
+pub(super) mod grants;
 pub(crate) mod leftovers;
 pub(crate) mod logs;
 mod lost_inserts;

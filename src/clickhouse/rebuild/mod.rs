@@ -26,6 +26,7 @@ use super::workload;
 use crate::environment::{System, now};
 use futures::future::{join_all, try_join_all};
 use publication_protocol::admission::activity::RunningQuery;
+use publication_protocol::admission::preflight::Grant;
 use publication_protocol::authority::Now;
 use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment};
@@ -277,6 +278,17 @@ impl Tables for Servers<'_> {
 
     async fn refreshes(&self, views: &[TableName]) -> Result<Vec<Refresh>, Finding> {
         self.system.rows_of_all(|| sql::refreshes(views)).await
+    }
+
+    async fn grants(&self, server: &ServerUuid, user: Option<&str>) -> Result<Vec<Grant>, Finding> {
+        let endpoint = self.system.endpoint(server).await?;
+        let read = super::catalog::grants::of(&self.connection, endpoint, user).await;
+        read.map_err(|failure| read_failure(endpoint.label(), failure))
+    }
+
+    async fn mentions(&self, tables: &[TableName]) -> Result<Vec<String>, Finding> {
+        let rows = self.system.rows_of_all(|| sql::views::mentions(tables)).await?;
+        Ok(rows.into_iter().map(|(what,)| what).collect())
     }
 
     async fn merges(&self, tables: &[TableName]) -> Result<Merges, Finding> {

@@ -169,6 +169,16 @@ pub(super) fn altering() -> Settings {
     ])
 }
 
+/// The partitions that it replaces are our own links.
+pub(super) fn linking() -> Settings {
+    numbers(&[("alter_sync", 1), ("max_partition_size_to_drop", 0), ("distributed_ddl_task_timeout", 0)])
+}
+
+/// Whatever depends on a view finds the new one under the same name.
+pub(super) fn renaming() -> Settings {
+    numbers(&[("check_table_dependencies", 0), ("check_referential_table_dependencies", 0)])
+}
+
 /// A copy of the target is allowed everything. What the author has added is not (Y-16).
 pub(super) fn creating(new: &NewTable, mut of_a_copy: Vec<(String, String)>) -> Vec<(String, String)> {
     of_a_copy.retain(|(name, _)| match name.as_str() {

@@ -13,7 +13,7 @@ use publication_protocol::types::server_error::QueryError;
 use serde::Deserialize;
 
 /// No value of a row reaches the operator.
-const SAMPLES: sql::Samples = sql::Samples { count: 16, shows_keys: false };
+const SAMPLES: sql::Samples = sql::Samples { count: 128, shows_keys: false };
 
 /// A row of [`sql::mismatches`].
 #[derive(Row, Deserialize)]

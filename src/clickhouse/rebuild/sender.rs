@@ -66,7 +66,10 @@ impl Sender<'_> {
         let outcome = self.send_one(order, &[]).await;
         let is_refused = matches!(outcome, LocalOutcome::Failed(code) if DEFINITION_REFUSED.contains(&code));
         if is_refused
-            && matches!(order.statement, Statement::Set { .. } | Statement::Reset { .. })
+            && matches!(
+                order.statement,
+                Statement::Set { .. } | Statement::Reset { .. } | Statement::ModifyQuery { .. }
+            )
             && let Some(endpoint) = self.connection.endpoint_of(&order.server).await
             && let Ok(allowing) = permissions(self.connection, endpoint).await
         {
@@ -119,6 +122,22 @@ impl Sender<'_> {
                 (user, sql::create(new), timeouts.mutation)
             }
             Statement::Drop(table) => (Some(self.connection), sql::drop_candidate(table), timeouts.mutation),
+            Statement::ModifyQuery { view, query } => {
+                all = altering();
+                (Some(self.connection), sql::views::modify_query(view, query), ALTER_WAIT)
+            }
+            Statement::Link { table, from, partitions } => {
+                all.extend(pinned::linking());
+                (user, sql::views::link(table, from.as_ref(), partitions), timeouts.mutation)
+            }
+            Statement::Exchange(one, other) => {
+                all = [altering(), pinned::renaming()].concat();
+                (Some(self.connection), sql::views::exchange(one, other), ALTER_WAIT)
+            }
+            Statement::Rename { from, to } => {
+                all = [altering(), pinned::renaming()].concat();
+                (Some(self.connection), sql::views::rename(from, to), ALTER_WAIT)
+            }
             Statement::Workload(definition) => {
                 (Some(self.connection), workload::replace(definition), ALTER_WAIT)
             }

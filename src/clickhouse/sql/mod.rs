@@ -46,8 +46,8 @@ pub(super) use copies::copies;
 pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use keeper_queue::{queue_entries, queue_listing, queue_paths, queue_window};
 pub(super) use preflight::{
-    all_paths, definitions_in, empty_definitions, filtered_system_tables, grants_in, policies_and_filters,
-    server_limits, session_limits, show_grants, uses_and_definitions,
+    all_paths, definitions_in, empty_definitions, filtered_system_tables, grants_in, grants_of,
+    policies_and_filters, server_limits, session_limits, show_grants, uses_and_definitions,
 };
 pub(super) use records::{record_keys, records, target_replication, target_tables};
 

@@ -152,12 +152,20 @@ pub(in crate::clickhouse) fn grants_in(database: &str) -> Inner {
         " OR (database = {} AND isValidUTF8(table) AND (column IS NOT NULL OR is_partial_revoke))",
         literal(database)
     );
-    grants_where("greatest(0, 0, COLUMNS('^is_wildcard$'))", &others)
+    grants_where(IS_OWN_GRANT, ANY_WILDCARD, &others)
+}
+
+/// The grants of a user and of these roles, or else the same of the user that asks.
+pub(in crate::clickhouse) fn grants_of(user: Option<&str>, roles: &BTreeSet<String>) -> Inner {
+    let roles = literals(roles.iter().map(String::as_str).chain([""]));
+    let own = user
+        .map(|user| format!("ifNull(user_name = {}, 0) OR ifNull(role_name IN ({roles}), 0)", literal(user)));
+    grants_where(own.as_deref().unwrap_or(IS_OWN_GRANT), ANY_WILDCARD, "")
 }
 
 /// The user's own grants and its roles'.
 pub(crate) fn own_grants(wildcards: bool) -> Inner {
-    grants_where(wildcard(wildcards), "")
+    grants_where(IS_OWN_GRANT, wildcard(wildcards), "")
 }
 
 pub(in crate::clickhouse) fn show_grants(grantees: &BTreeSet<&str>) -> Sql {
@@ -168,14 +176,15 @@ fn wildcard(known: bool) -> &'static str {
     if known { "toUInt8(is_wildcard)" } else { "toUInt8(0)" }
 }
 
+const ANY_WILDCARD: &str = "greatest(0, 0, COLUMNS('^is_wildcard$'))";
 /// Whether a row of `system.grants` is the user's or one of its roles'.
 const IS_OWN_GRANT: &str =
     "ifNull(user_name = currentUser(), 0) OR has(enabledRoles(), ifNull(role_name, ''))";
 
 /// `REVOKE GRANT OPTION FOR` shows as a partial revoke too, but leaves the right itself.
-fn grants_where(wildcard: &str, others: &str) -> Inner {
+fn grants_where(is_own: &str, wildcard: &str, others: &str) -> Inner {
     Inner::new(format!(
-        "SELECT {SERVER}, ifNull(user_name, ifNull(role_name, '')) AS grantee, toUInt8({IS_OWN_GRANT}) AS own, \
+        "SELECT {SERVER}, ifNull(user_name, ifNull(role_name, '')) AS grantee, toUInt8({is_own}) AS own, \
          toString(access_type) AS access, database AS on_database, table AS on_table, column AS on_column, \
          is_partial_revoke, {wildcard} AS wildcard FROM system.grants \
          WHERE (own{others}) AND NOT (is_partial_revoke AND grant_option)"

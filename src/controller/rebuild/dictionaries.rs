@@ -38,7 +38,7 @@ pub(super) fn awaited(object: &TableRebuild, ctx: &Context, view: &View, report:
 
 /// Holds a new rebuild back while an earlier one of its target waits like that. After a restart, that one needs its record.
 pub(super) fn earlier_rebuild(object: &TableRebuild, ctx: &Context) -> Option<Finding> {
-    let target = |it: &TableRebuild| (cluster_of(it), it.spec.database.clone(), it.spec.target.clone());
+    let target = |it: &TableRebuild| (cluster_of(it), it.spec.database.clone(), it.spec.table().clone());
     let waits = |it: &TableRebuild| {
         it.status
             .as_ref()

@@ -21,7 +21,7 @@ fn note(object: &TableRebuild) -> Option<String> {
     let (spec, status, cluster) = (&object.spec, object.status.as_ref()?, cluster_of(object));
     let phase = status.phase.filter(|it| !matches!(it, RebuildPhase::Pending | RebuildPhase::Completed))?;
     let cluster = format!("{}/{}", cluster.namespace.unwrap_or_default(), cluster.name);
-    let (database, target) = (&spec.database, &spec.target);
+    let (database, target) = (&spec.database, spec.table());
     let sources = if flow(spec).origin.runs_views() { ", on the sources of its views" } else { "" };
     let marks = format!(
         "{} on {database}.{target}{sources} and on the candidate {}, and {} on the candidate",

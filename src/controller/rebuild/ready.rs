@@ -33,11 +33,20 @@ fn paused(spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
     format!(
         "inserts are paused{}; if no operator runs, `publication-operator rebuild {} --lift` lets them in",
         closed.unwrap_or_default(),
-        spec.target
+        spec.table()
     )
 }
 
 fn succeeded(status: &TableRebuildStatus, view: &View) -> (Reason, String) {
+    if let Some(record) = &view.record
+        && let Some(converted) = record.converted_view()
+    {
+        let message = format!(
+            "{} writes to {} on every replica, and that has all its rows",
+            converted.table, record.names.target
+        );
+        return (Word::Published.into(), message);
+    }
     let rows = match &view.record {
         Some(record) if record.ending == Some(Ending::Unchanged) => {
             return (

@@ -124,7 +124,8 @@ pub(in crate::controller) fn project(
     status.lag_seconds = view.caught_up_ms.filter(|_| !has_ended).and_then(lag);
     if let Some(record) = record {
         status.publication = record.has_begun().then(|| record.publication.clone());
-        status.candidate = object.spec.candidate.is_none().then(|| record.names.candidate.clone());
+        status.candidate = (object.spec.candidate.is_none() && record.converted_view().is_none())
+            .then(|| record.names.candidate.clone());
         status.filtered = record.is_filtered;
         status.replicated = record.replicates;
         status.rows_left_behind = record.rows_left_behind.and_then(number);

@@ -1,4 +1,4 @@
-//! The history of a new view: by a backfill, and by the usual time cut-off.
+//! The history of a new view: by a backfill, and by the usual time cut-off. Then a backfill that changes the view.
 
 use publication_e2e::error::Context;
 use publication_e2e::poll::{Seen, eventually};
@@ -44,7 +44,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
         writers.acknowledged(10).await?;
         writers.stop().await?;
         let way = format!("{name}: cut-off");
-        let mut copied = judge(env, &rollup, &way).await?.to_vec();
+        let mut copied = judge(env, &rollup, "1", &way).await?.to_vec();
         let by_hand = Cost::settled(env, &run, &rollup).await?;
         copied.extend(by_hand.figures(&way));
         figures.extend(printed(copied));
@@ -57,11 +57,31 @@ pub async fn measure() -> Result<Vec<Figure>> {
         writers.acknowledged(10).await?;
         writers.stop().await?;
         let way = format!("{name}: operator");
-        let mut rebuilt = judge(env, &rollup, &way).await?.map(|figure| figure.goal(0.0)).to_vec();
-        rebuilt.extend(Cost::settled(env, &rebuild.run, &rollup).await?.against(&way, &by_hand, 2.3));
+        let mut rebuilt = judge(env, &rollup, "1", &way).await?.map(|figure| figure.goal(0.0)).to_vec();
+        let of_backfill = Cost::settled(env, &rebuild.run, &rollup).await?;
+        rebuilt.extend(of_backfill.against(&way, &by_hand, 2.3));
         rebuilt.extend(rebuild.figures(&way, 1_000.0));
         figures.extend(printed(rebuilt));
         profile::print(env, &rebuild.run).await?;
+        drop_tables(env, &rollup).await?;
+
+        // The goal is the backfill, and one further run of the view.
+        let (rollup, filter) = (format!("changed_{rows}"), "user_id % 10 != 0");
+        create(env, &rollup, "1").await?;
+        long(env, &format!("INSERT INTO {DATABASE}.{rollup} {}", query("1"))).await?;
+        let writers = start_writers(env, &source, &[]).await?;
+        let change =
+            ways::by_operator(env, &rollup, json!({"backfill": {"views": [{"query": query(filter)}]}}))
+                .await?;
+        writers.acknowledged(10).await?;
+        writers.stop().await?;
+        let way = format!("{name}: new query");
+        let mut changed = judge(env, &rollup, filter, &way).await?.map(|figure| figure.goal(0.0)).to_vec();
+        let goal = 1.0 + of_backfill.queries.cpu_ms / by_hand.queries.cpu_ms;
+        changed.extend(Cost::settled(env, &change.run, &rollup).await?.against(&way, &by_hand, goal));
+        changed.extend(change.figures(&way, rebuild.status.pause_ms()));
+        figures.extend(printed(changed));
+        profile::print(env, &change.run).await?;
         drop_tables(env, &rollup).await?;
         drop_tables(env, SOURCE).await?;
     }
@@ -79,11 +99,11 @@ async fn create(env: &Environment, rollup: &str, condition: &str) -> Result<()> 
 }
 
 /// Counts the source's rows that the rollup lacks or has twice.
-async fn judge(env: &Environment, rollup: &str, name: &str) -> Result<[Figure; 2]> {
+async fn judge(env: &Environment, rollup: &str, condition: &str, name: &str) -> Result<[Figure; 2]> {
     let differences = format!(
         "SELECT [sumIf(missing, missing > 0), -sumIf(missing, missing < 0)] FROM (SELECT sum(hits * sign) AS missing FROM (\
          SELECT *, 1 AS sign FROM ({}) UNION ALL SELECT *, -1 AS sign FROM {DATABASE}.{rollup}) GROUP BY hour, cohort)",
-        query("1")
+        query(condition)
     );
     let [lost, doubled]: [f64; 2] =
         serde_json::from_str(&long(env, &differences).await?).context("the differences")?;

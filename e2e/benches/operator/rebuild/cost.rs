@@ -69,7 +69,7 @@ impl Run {
 
 pub struct Cost {
     wall_ms: f64,
-    queries: Queries,
+    pub queries: Queries,
     merges_ms: f64,
 }
 

@@ -44,7 +44,7 @@ pub async fn by_hand(
 
 pub struct Rebuild {
     pub run: Run,
-    status: Status,
+    pub status: Status,
     estimates: Estimates,
 }
 

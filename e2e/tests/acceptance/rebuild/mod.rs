@@ -23,6 +23,7 @@ mod replicate;
 mod scale;
 mod tiers;
 mod trial;
+mod views;
 mod writers;
 
 pub use model::chosen_seeds;
@@ -56,6 +57,7 @@ pub const AREA: &[&[Case]] = &[
     neighbours::CASES,
     backfill::CASES,
     backfill::inputs::CASES,
+    views::CASES,
     rebalance::CASES,
     replicate::CASES,
     maintenance::CASES,

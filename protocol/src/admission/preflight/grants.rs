@@ -206,6 +206,12 @@ pub fn holds(grants: &[Grant], access: &str, groups: &[&str], on: &TableName) ->
     granted(grants, |given| given == "ALL" || given == access || groups.contains(&given), Some(on))
 }
 
+/// The same for one column, on which a right can be granted or revoked by itself.
+pub(crate) fn holds_column(grants: &[Grant], access: &str, on: &TableName, column: &str) -> bool {
+    let about = grants.iter().filter(|grant| grant.column.as_ref().is_none_or(|own| own == column));
+    holds(&Vec::from_iter(about.map(|grant| Grant { column: None, ..grant.clone() })), access, &[], on)
+}
+
 /// Whether the user, or one of its roles, holds a right, or one that gives it.
 fn held(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
     given_by(right).into_iter().any(|giving| held_whole(grants, giving, on))

@@ -8,7 +8,7 @@ use super::request::Request;
 use super::run::Run;
 use super::settings::LATE_MS;
 use super::stop::{Step, Stop, waits};
-use super::survey::check_copies;
+use super::survey::{changes_a_query, check_copies};
 use crate::driver::intent::invariant;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::candidate::redesign::difference::{difference, own_elements};
@@ -17,7 +17,7 @@ use crate::rebuild::candidate::redesign::limits::{
 };
 use crate::rebuild::candidate::redesign::{Redesign, Refusal, invalid, shape_of};
 use crate::rebuild::method::Method;
-use crate::record::rebuild::{Creation, Origin, Rebuild};
+use crate::record::rebuild::{Conversion, Creation, Origin, Rebuild, Stage};
 use crate::sql::engine::Engine;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
@@ -51,6 +51,7 @@ pub(super) async fn prepare(
     let wrong = |why: String| invalid(&redesign.fields(Into::into), &why);
 
     check_request(request, &snapshot, target)?;
+    changes_a_query(port, request).await?;
     let old = shape_of(&target.create_query)?;
     let draft = redesign.draft(&old, &request.dropped_columns).map_err(Refusal::finding)?;
     if let Some(Secret { function, .. }) = secrets::find(&draft).first() {
@@ -85,12 +86,6 @@ pub(super) async fn prepare(
             Err(error) => return Err(reader.refused(error)),
         }
     }
-    let needed = |table: &Shape| Engine::parse(table.get("ENGINE =")).settings_for_a_copy(&table.sql());
-    for setting in needed(&new) {
-        if needed(&old).contains(&setting) && port.has_table_setting(setting).await {
-            new.add_setting(setting, "1");
-        }
-    }
     new.keep_deduplication_of(&old);
     match request.flow.origin {
         Origin::Copies if old.is_replicated => new.is_replicated = true,
@@ -100,13 +95,33 @@ pub(super) async fn prepare(
         }
         Origin::Target | Origin::Views(_) => {}
     }
-    let hex = FenceToken::draw(&port.random()).to_string();
-    Ok(Creation {
-        uuid: [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-"),
+    Ok(like(port, &old, new, &targets).await)
+}
+
+/// Decides on a table with the definition `new`, beside these tables with the definition `old`.
+pub(super) async fn like(
+    port: &impl Tables,
+    old: &Shape,
+    mut new: Shape,
+    tables: &[(&Server, &Table)],
+) -> Creation {
+    let needed = |table: &Shape| Engine::parse(table.get("ENGINE =")).settings_for_a_copy(&table.sql());
+    for setting in needed(&new) {
+        if needed(old).contains(&setting) && port.has_table_setting(setting).await {
+            new.add_setting(setting, "1");
+        }
+    }
+    Creation {
+        uuid: random_uuid(port),
         definition: new.sql(),
         is_replicated: new.is_replicated,
-        target_designs: targets.iter().map(|(_, it)| it.design()).collect(),
-    })
+        target_designs: tables.iter().map(|(_, table)| table.design()).collect(),
+    }
+}
+
+pub(super) fn random_uuid(port: &impl Tables) -> String {
+    let hex = FenceToken::draw(&port.random()).to_string();
+    [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
 }
 
 /// Says where the server has found the mistake, or else how to find out.
@@ -142,7 +157,7 @@ async fn follow_storage_policy(
 /// Refuses what no definition can make right.
 fn check_request(request: &Request, snapshot: &TableSnapshot, target: &Table) -> Result<(), Finding> {
     let names = &request.names;
-    if let Some(advice) = target.name_instead(&names.cluster) {
+    if let Some(advice) = target.name_instead() {
         return Err(Rule::Y16.blocks(ErrorCode::TargetInvalid, format!("target: {advice}")));
     }
     if !request.expressions.is_empty() {
@@ -212,6 +227,7 @@ pub(super) fn new_table(name: &TableName, creation: &Creation, target: &Table) -
     let engine = Engine::of_table(&target.engine_full, &target.uuid);
     Ok(NewTable {
         name: name.clone(),
+        is_view: false,
         uuid: (!target.in_replicated_database).then(|| creation.uuid.clone()),
         definition: new.sql_beside(&engine, target.in_replicated_database),
         target: target.name.clone(),
@@ -245,8 +261,8 @@ fn not_created(port: &impl Rows, request: &Request, server: &Server, error: Quer
     }
 }
 
-async fn has_work(run: &Run<'_, impl Statements>, pairs: &[Pair<'_>]) -> Step<bool> {
-    let mut differs = false;
+async fn has_work(run: &Run<'_, impl Statements + Rows>, pairs: &[Pair<'_>]) -> Step<bool> {
+    let mut differs = changes_a_query(run.port, run.request).await?;
     for Pair { server, tables } in pairs {
         if !is_own(&run.record, tables.new) {
             let message = format!(
@@ -261,7 +277,8 @@ async fn has_work(run: &Run<'_, impl Statements>, pairs: &[Pair<'_>]) -> Step<bo
     if let Some(why) = super::repeat::refusal(&run.journal, run.request, differs).await? {
         return Err(Stop::Fail(why));
     }
-    Ok(differs || run.request.flow.has_work_of_its_own() || run.request.filter.is_some())
+    let Request { flow, queries, filter, .. } = run.request;
+    Ok(differs || (flow.has_work_of_its_own() && queries.is_empty()) || filter.is_some())
 }
 
 /// The definition was made from the target's and checked against it, so the switch would undo a later ALTER.
@@ -275,15 +292,24 @@ pub(super) fn check_unaltered(creation: &Creation, pairs: &[Pair<'_>]) -> Step<(
 
 /// A Replicated database chooses the UUID itself. Until the record has that, the name decides, because no EXCHANGE can have used it.
 fn is_own(record: &Rebuild, candidate: &Table) -> bool {
-    match &record.creation {
-        Some(creation) => candidate.in_replicated_database || candidate.uuid == creation.uuid,
-        None => record.owns_candidate && record.uuids.new.contains(&candidate.uuid),
+    match (&record.conversion, &record.creation) {
+        (Some(Conversion { linked: Some(_), .. }), _) => false,
+        (Some(_), _) if record.stage == Stage::Ended => false,
+        (Some(Conversion { table: creation, .. }), _) | (None, Some(creation)) => {
+            candidate.in_replicated_database || candidate.uuid == creation.uuid
+        }
+        (None, None) => record.owns_candidate && record.uuids.new.contains(&candidate.uuid),
     }
 }
 
-/// The servers that must get a DROP for the candidate that this rebuild has created.
+/// The table that the rebuild creates in its present phase.
+fn created(record: &Rebuild) -> TableName {
+    if record.conversion.is_some() { record.names.target_name() } else { candidate(&record.names) }
+}
+
+/// The servers that must get a DROP for the table that this rebuild has created.
 pub(super) fn holders<'a>(record: &Rebuild, snapshot: &'a TableSnapshot) -> Vec<&'a Server> {
-    let mut found = snapshot.among(&[candidate(&record.names)]);
+    let mut found = snapshot.among(&[created(record)]);
     // If its name holds another table anywhere, somebody has exchanged tables by hand, and its replicas may be in use.
     if !found.iter().all(|(_, it)| is_own(record, it)) {
         return Vec::new();
@@ -296,7 +322,7 @@ pub(super) fn holders<'a>(record: &Rebuild, snapshot: &'a TableSnapshot) -> Vec<
 
 /// Sends the DROP to these servers.
 pub(super) async fn drop_on(run: &Run<'_, impl Statements>, servers: &[&Server]) -> Step<()> {
-    let order = |it: &&Server| run.journal.order(&it.uuid, Statement::Drop(candidate(&run.record.names)));
+    let order = |it: &&Server| run.journal.order(&it.uuid, Statement::Drop(created(&run.record)));
     for (server, outcome) in servers.iter().zip(run.journal.send(servers.iter().map(order).collect()).await?)
     {
         done("the DROP of the candidate", &server.label, outcome)?;

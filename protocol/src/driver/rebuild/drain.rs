@@ -7,7 +7,7 @@ use super::stop::{POLL_MS, Step, waits, within};
 use super::survey::{Background, Survey};
 use crate::admission::activity::{ActivityAnswer, Drain, Write, Writer, under_way};
 use crate::driver::ports::Catalog;
-use crate::observation::rebuild::{Server, SnapshotRequest, Table};
+use crate::observation::rebuild::{Server, Table};
 use crate::observation::unread::read_failures;
 use crate::sql::engine::EngineName;
 use crate::sql::parse::TableName;
@@ -21,7 +21,7 @@ pub(super) fn writers<'a>(
     activity: &'a ActivityAnswer,
     background: &Background,
 ) -> Step<Vec<Writer<'a>>> {
-    let mut all = under_way(SnapshotRequest::of(&run.record.names).target, activity)?;
+    let mut all = under_way(run.record.written_table(), activity)?;
     all.retain(|it| match it.write {
         Write::Background(write) if write.is_kafka => background.consumers.contains(&write.table),
         Write::Background(_) => background.has_buffer,

@@ -14,9 +14,10 @@ use super::run::Run;
 use super::settings::{Change, alter, set_rates};
 use super::stop::{POLL_MS, Step, Stop, waits};
 use super::survey::Background;
+use super::views::{Due, ViewSwitch, with_views};
 use crate::admission::activity::Drain;
 use crate::driver::ports::Catalog;
-use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::observation::rebuild::{Server, SnapshotRequest, TableSnapshot};
 use crate::record::rebuild::{Ending, Stage, table_names};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
@@ -25,6 +26,7 @@ use crate::types::finding::Severity;
 use crate::types::identity::RETIRED_INFIX;
 use crate::types::risk::Risk;
 use crate::types::rule::Rule;
+use std::collections::BTreeSet;
 
 /// One pass watches a switch for this long.
 const WATCH_MS: u64 = 3_000;
@@ -41,6 +43,7 @@ pub(super) struct Lifting<'a, 'r, P> {
     pub(super) comparer: &'a mut Comparer,
     /// What the pauses before the last one have refused.
     pub(super) refused: &'a Refused,
+    pub(super) views: &'a mut ViewSwitch,
     /// An ALTER that pauses a table may arrive until this time of the monotonic clock.
     pub(super) pauses_until_ms: u64,
     /// The inserts that were running or queued at the end of the switch, and have not ended yet.
@@ -103,7 +106,8 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
         }
         let is_final = record.stage == Stage::Ended;
         let is_accepted = request.accepted.contains(&Risk::LostInserts);
-        let is_switched = matches!(record.ending, Some(Ending::Switched { .. }));
+        let is_switched =
+            matches!(record.ending, Some(Ending::Switched { .. })) || record.converted_view().is_some();
         let refusals = match self.refused.until_now(*port, record).await {
             Ok(refusals) => Some(refusals),
             // Only a success has to wait for the log. After a pause without a switch, the next read covers this time too.
@@ -135,9 +139,16 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
         let record = &self.run.record;
         let sources = record.flow.origin.sources();
         let others = record.feeding_levels().into_iter().flatten().chain(sources).collect();
-        let snapshot = self.run.port.snapshot(&SnapshotRequest::hurried(&record.names, others)).await;
+        let snapshot = self
+            .run
+            .port
+            .snapshot(&with_views(record, SnapshotRequest::hurried(&record.names, others)))
+            .await;
         self.note_the_outcome(fate, &snapshot);
-        let steps = self.due_changes(fate, &snapshot).await?;
+        let Due { statements, held } = self.views.due(self.run, fate, &snapshot).await?;
+        let steps = self
+            .due_changes(Restoring { record: &self.run.record, fate, snapshot: &snapshot, held: &held })
+            .await?;
         let mut opening = Opening::read(self.run, &snapshot).await?;
         // An ALTER that pauses a table late would refuse the writers. After a dispatch, all of them have been answered.
         let stays_closed =
@@ -145,8 +156,14 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
         if stays_closed {
             opening.due.clear();
         }
-        if !steps.is_empty() || !opening.due.is_empty() {
-            return self.restore(opening, steps, was_saved).await;
+        if !(statements.is_empty() && steps.is_empty() && opening.due.is_empty()) {
+            return self.restore(statements, opening, steps, was_saved).await;
+        }
+        if !held.is_empty() {
+            snapshot.whole()?;
+            return Ok(Progress::Waits(
+                "waiting until every replica has switched the view, and its running inserts have ended",
+            ));
         }
         if stays_closed {
             return Ok(Progress::Late);
@@ -174,15 +191,16 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
             let message = "a verdict ended the rebuild's publication; rows that reached the new table meanwhile are still in it";
             record.ending = Some(Ending::failed(&Rule::J2.blocks(ErrorCode::OutcomeUnknown, message)));
         }
-        let have_all_switched = Restoring { record, fate, snapshot }.have_all_switched();
+        let have_all_switched =
+            Restoring { record, fate, snapshot, held: &BTreeSet::new() }.have_all_switched();
         if have_all_switched && let Some(sharding) = record.flow.destination.sharding_mut() {
             sharding.switched_ms.get_or_insert(self.run.port.now().wall_ms);
         }
     }
 
     /// Leaves out the pauses while another rebuild has paused tables, because the two can share a feeding table.
-    async fn due_changes<'s>(&self, fate: Fate, snapshot: &'s TableSnapshot) -> Step<Vec<Vec<Change<'s>>>> {
-        let mut steps = Restoring { record: &self.run.record, fate, snapshot }.steps();
+    async fn due_changes<'s>(&self, restoring: Restoring<'_, 's>) -> Step<Vec<Vec<Change<'s>>>> {
+        let mut steps = restoring.steps();
         let lifts_a_pause = steps.iter().flatten().any(|it| it.mark == Mark::Pause);
         if lifts_a_pause && self.run.journal.turn().await?.1.is_some() {
             steps.iter_mut().for_each(|step| step.retain(|it| it.mark != Mark::Pause));
@@ -193,6 +211,7 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
 
     async fn restore(
         &mut self,
+        of_views: Vec<(&Server, Statement)>,
         opening: Opening<'_>,
         steps: Vec<Vec<Change<'_>>>,
         was_saved: bool,
@@ -202,6 +221,9 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
             return self.run.save().await.map(|()| Progress::Saved);
         }
         let mut result = if opening.due.is_empty() { Ok(()) } else { set_rates(self.run, opening.due).await };
+        if !of_views.is_empty() {
+            result = result.and(self.views.send(self.run, of_views).await);
+        }
         for step in steps {
             // One server that fails must not keep the feeding tables of the others paused.
             result = result.and(alter(self.run, step).await);

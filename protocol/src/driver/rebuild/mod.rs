@@ -2,7 +2,7 @@
 //!
 //! The controller calls [`pass`] again and again. A pass reads the rebuild's record from Keeper, does what is due, and says when to
 //! call it next. It may be dropped at any point, because the record has all that another process needs to go on. Comments cite the
-//! rules Y-1 to Y-21 of `docs/protocol.md`.
+//! rules Y-1 to Y-23 of `docs/protocol.md`.
 //!
 //! # The way of a rebuild
 //!
@@ -11,14 +11,15 @@
 //! | stage of the record | what happens | where |
 //! |---|---|---|
 //! | none yet | A survey decides how to copy the rows, or refuses. | `start.rs`, `survey/`, `repeat.rs` |
-//! | `Pending` | If the spec names no candidate, the rebuild creates one. That survey then comes here. | `creation.rs` |
+//! | `Pending` | A view without `TO` first gets the target as its table, in a pause of its own. | `conversion.rs`, `survey/conversion.rs` |
+//! | | If the spec names no candidate, the rebuild creates one. That survey then comes here. | `creation.rs` |
 //! | | The rebuild waits for the admission of its publication. | `steps.rs` |
 //! | `Copying` | Each round deletes what is not proved, chooses a chunk, copies it and proves it. | `CopyState::round` in `copy/mod.rs` |
 //! | | Once the copy has caught up, the contents of the two tables are compared. | `compare/` |
 //! | `Proved` | Checks and the approval follow. Then what has changed is compared, and the pause is rehearsed. | `steps.rs`, `rehearsal.rs` |
 //! | `Paused` | Inserts wait or are refused, and the remainder is copied and compared. | `closing.rs`, `pause.rs` |
 //! | `Sealed` | The publication may send its EXCHANGE. | `pause.rs`, `fate.rs` |
-//! | `Lifting` | The tables get their settings back, and the old table is audited. `Proved` follows if the rebuild tries again. | `lift.rs`, `restoring.rs`, `opening.rs` |
+//! | `Lifting` | Views get their new queries, the tables get their settings back, and the old table is audited. `Proved` follows if the rebuild tries again. | `lift.rs`, `views.rs`, `restoring.rs`, `opening.rs` |
 //! | `Ended` | The record says how the rebuild has ended. | |
 //!
 //! Within a round, `next_chunks` in `copy/choice.rs` chooses the chunks, `copy` in `copy/transfer.rs` sends their INSERTs, and `prove`
@@ -65,6 +66,7 @@
 mod audit;
 mod closing;
 mod compare;
+mod conversion;
 mod copier;
 mod copy;
 mod creation;
@@ -94,6 +96,7 @@ mod stop;
 mod survey;
 mod tiers;
 mod view;
+mod views;
 
 pub use journal::turn_key;
 pub use progress::{Meter, Progress};
@@ -172,7 +175,18 @@ pub fn ignored_replicate() -> Finding {
 
 async fn with_record<P: RebuildPorts>(port: &P, request: &Request, memory: &mut Memory) -> Step<Report> {
     let journal = Journal::open(port, request).await?;
-    let (record, is_new) = match journal.stored()? {
+    let stored = journal.stored()?;
+    let former_queries = stored.as_ref().map_or_else(Vec::new, |record| {
+        if record.owner.uid == request.owner.uid {
+            record.former_queries.clone()
+        } else {
+            record.queries_to_undo()
+        }
+    });
+    let undoing =
+        request.undoes_queries.then(|| Request { queries: former_queries.clone(), ..request.clone() });
+    let request = undoing.as_ref().unwrap_or(request);
+    let (record, is_new) = match stored {
         Some(own) if own.owner.uid == request.owner.uid => (own, false),
         _ if request.wish == Wish::Cancel
             || memory.view.record.take().is_some_and(|it| it.stage == Stage::Ended) =>
@@ -181,6 +195,10 @@ async fn with_record<P: RebuildPorts>(port: &P, request: &Request, memory: &mut 
         }
         _ if request.wish == Wish::Lift => return Ok(Report::Again(IDLE_MS, None)),
         Some(other) if other.stage != Stage::Ended => return Ok(Report::Taken(Box::new(other))),
+        _ if request.undoes_queries && former_queries.is_empty() => {
+            let message = "backfill.undo: the last rebuild of the target has changed no view; give the queries in backfill.views";
+            return Ok(Report::Refused(Rule::Y22.blocks(ErrorCode::SpecInvalid, message)));
+        }
         last => {
             if let Some(last) = &last {
                 repeat::remember_namesake(&journal, request, last).await?;
@@ -190,7 +208,8 @@ async fn with_record<P: RebuildPorts>(port: &P, request: &Request, memory: &mut 
                 return Ok(Report::Refused(why));
             }
             let (surveyor, view) = (&mut memory.steps.surveyor, &mut memory.view);
-            (start::first_record(port, request, &journal, surveyor, view).await?, true)
+            let first = start::first_record(port, request, &journal, surveyor, view).await?;
+            (Rebuild { former_queries, ..first }, true)
         }
     };
     if !is_new && record.stage != Stage::Ended && memory.version != journal.version() {
@@ -215,15 +234,21 @@ async fn with_record<P: RebuildPorts>(port: &P, request: &Request, memory: &mut 
     } else if request.wish == Wish::Lift {
         result = Err(Stop::Later(IDLE_MS, None));
     } else if run.record.ending.is_none() && !run.record.stage.may_pause() {
-        result = match run.record.creation.clone() {
+        result = match (run.record.conversion.clone(), run.record.creation.clone()) {
             _ if run.record.is_filtered != request.filter.is_some() => Err(Stop::Fail(filter::invalid(
                 "an operator or a CRD that does not know this field has ignored it; the target is as it was, so start again",
             ))),
             _ if run.record.replicates != request.flow.origin.unites_copies() => {
                 Err(Stop::Fail(ignored_replicate()))
             }
-            Some(creation) => start::with_own_candidate(&mut run, &creation, &mut steps.surveyor).await,
-            None => steps.advance(&mut run).await,
+            (Some(conversion), _) if conversion.linked.is_none() => {
+                steps.convert(&mut run, &conversion).await
+            }
+            (Some(_), _) => start::after_the_conversion(&mut run, &mut steps.surveyor).await,
+            (None, Some(creation)) => {
+                start::with_own_candidate(&mut run, &creation, &mut steps.surveyor).await
+            }
+            (None, None) => steps.advance(&mut run).await,
         };
     }
     if let Err(Stop::Fail(why)) = &result {
@@ -235,8 +260,10 @@ async fn with_record<P: RebuildPorts>(port: &P, request: &Request, memory: &mut 
             *pauses_until_ms = *run.late_until_ms;
         }
         let (comparer, pauses_until_ms) = (&mut steps.comparer, *pauses_until_ms);
-        let refused = &steps.refused;
-        Lifting { run: &mut run, comparer, refused, pauses_until_ms, inserts_at_switch }.finish().await?;
+        let (refused, views) = (&steps.refused, &mut steps.views);
+        Lifting { run: &mut run, comparer, refused, views, pauses_until_ms, inserts_at_switch }
+            .finish()
+            .await?;
     } else if run.is_unsaved() {
         run.save().await?;
     }

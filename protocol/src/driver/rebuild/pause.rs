@@ -1,6 +1,7 @@
 //! Pauses the writers, copies the remainder, and lets the publication dispatch (Y-4 to Y-6).
 
 use super::compare::Comparer;
+use super::conversion;
 use super::copier::{Copier, uncommitted};
 use super::copy::{CopyState, RoundEnd, is_comparable};
 use super::drain::{deliver_results, drain};
@@ -14,7 +15,7 @@ use super::stop::{POLL_MS, Step, waits, within};
 use super::survey::Survey;
 use crate::admission::rebuild::unchanged;
 use crate::observation::parts::Parts;
-use crate::observation::rebuild::{Both, SnapshotRequest};
+use crate::observation::rebuild::{Both, SnapshotRequest, TableSnapshot};
 use crate::rebuild::changes::expiry::expiring_parts;
 use crate::rebuild::chunks::chunk::uncopied;
 use crate::record::Owner;
@@ -47,7 +48,7 @@ pub(super) async fn begin(run: &mut Run<'_, impl Statements>, survey: &Survey) -
     for (server, table) in survey.snapshot.among(&levels(record).concat()) {
         record.remember(server, table, Mark::Pause);
     }
-    let pairs = Pair::all(&record.names, &survey.snapshot)?;
+    let pairs = if record.has_begun() { Pair::all(&record.names, &survey.snapshot)? } else { Vec::new() };
     record.designs = pairs.iter().map(|pair| pair.tables.old.design()).collect();
     for pair in pairs {
         record.uuids.old.insert(pair.tables.old.uuid.clone());
@@ -77,6 +78,29 @@ async fn wait_until_shown(port: &impl Process) -> Step<()> {
     Ok(shown.ok_or_else(|| waits(Rule::Y4, "waiting until the status can be written"))?)
 }
 
+/// Returns when these tables are paused on every replica.
+pub(super) async fn pause_tables(
+    run: &mut Run<'_, impl Statements>,
+    before: &TableSnapshot,
+    level: &[TableName],
+) -> Step<()> {
+    if !run.journal.is_fresh() {
+        run.save().await?;
+    }
+    let (tables, mark) = (before.among(level), Mark::Pause);
+    // In a `Replicated` database the other replicas follow the log.
+    let mut is_pending = tables.iter().any(|(_, table)| table.in_replicated_database);
+    let paused = |(server, table)| Change { server, table, mark, value: Some(mark.value().to_owned()) };
+    settings::alter(run, tables.into_iter().map(paused).collect()).await?;
+    let ask = SnapshotRequest::without_parts(&run.record.names, level.to_vec());
+    while is_pending {
+        run.port.sleep(POLL_MS).await;
+        let snapshot = run.port.snapshot(&ask).await.whole()?;
+        is_pending = snapshot.among(level).iter().any(|(_, table)| !table.has(mark));
+    }
+    Ok(())
+}
+
 /// The part of a pause that `maxPauseSeconds` limits.
 pub(super) struct Switch<'a, 'r, P> {
     pub(super) run: &'a mut Run<'r, P>,
@@ -88,8 +112,15 @@ pub(super) struct Switch<'a, 'r, P> {
 }
 
 impl<P: RebuildPorts> Switch<'_, '_, P> {
+    pub(super) async fn until_no_way_back(&mut self) -> Step<()> {
+        match self.run.record.conversion.clone() {
+            Some(own) => conversion::until_linked(self.run, &own, self.survey, &mut self.doing).await,
+            None => self.until_dispatched().await,
+        }
+    }
+
     /// Pauses the tables, copies the remainder, seals the record, and returns when the publication has sent its EXCHANGE.
-    pub(super) async fn until_dispatched(&mut self) -> Step<()> {
+    async fn until_dispatched(&mut self) -> Step<()> {
         let (port, survey) = (self.run.port, self.survey);
         let mut levels = levels(&self.run.record);
         let candidate = levels.pop().unwrap_or_default();
@@ -99,7 +130,7 @@ impl<P: RebuildPorts> Switch<'_, '_, P> {
                 deliver_results(self.run, survey).await?;
             }
             self.doing = "pausing the tables";
-            self.pause(&level).await?;
+            pause_tables(self.run, &survey.snapshot, &level).await?;
             self.doing = "waiting for running inserts";
             drain(self.run, &survey.background(|table| level.contains(table))).await?;
         }
@@ -110,7 +141,7 @@ impl<P: RebuildPorts> Switch<'_, '_, P> {
             port.sleep(POLL_MS).await;
         }
         self.doing = "waiting for the replicas to show the same parts";
-        self.pause(&candidate).await?;
+        pause_tables(self.run, &survey.snapshot, &candidate).await?;
         // One replica may have done a merge that another has not.
         let both = SnapshotRequest::of(&self.run.record.names);
         while unchanged(&self.run.record, &port.snapshot(&both).await).is_err() {
@@ -148,25 +179,6 @@ impl<P: RebuildPorts> Switch<'_, '_, P> {
         if let Some(sharding) = self.run.record.flow.destination.sharding_mut() {
             sharding.unswitched_ms = at_ms;
         }
-    }
-
-    /// Returns when these tables are paused on every replica.
-    async fn pause(&mut self, level: &[TableName]) -> Step<()> {
-        if !self.run.journal.is_fresh() {
-            self.run.save().await?;
-        }
-        let (tables, mark) = (self.survey.snapshot.among(level), Mark::Pause);
-        // In a `Replicated` database the other replicas follow the log.
-        let mut is_pending = tables.iter().any(|(_, table)| table.in_replicated_database);
-        let paused = |(server, table)| Change { server, table, mark, value: Some(mark.value().to_owned()) };
-        settings::alter(self.run, tables.into_iter().map(paused).collect()).await?;
-        let ask = SnapshotRequest::without_parts(&self.run.record.names, level.to_vec());
-        while is_pending {
-            self.run.port.sleep(POLL_MS).await;
-            let snapshot = self.run.port.snapshot(&ask).await.whole()?;
-            is_pending = snapshot.among(level).iter().any(|(_, table)| !table.has(mark));
-        }
-        Ok(())
     }
 
     /// Copies what is left. It is true if nothing more has arrived and the tables are equal. Each group of the record then has its seal.

@@ -4,7 +4,7 @@ use super::failure::done;
 use super::port::{Logged, QueryLog, Tables};
 use crate::admission::activity::{Inlets, altered};
 use crate::driver::ports::Catalog;
-use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::observation::rebuild::TableSnapshot;
 use crate::observation::unread::read_failures;
 use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::method::Method;
@@ -157,7 +157,7 @@ impl Refused {
         }
         let activity = port.catalog().running_writes().await;
         read_failures(&activity.failures).map_or(Ok(()), Err)?;
-        let inlets = Inlets::of(SnapshotRequest::of(&record.names).target, &activity.replicas);
+        let inlets = Inlets::of(record.written_table(), &activity.replicas);
         for RefusedInserts { query, are_lost, count } in refused {
             let Some(into) = inlets.entered_by(&query) else { continue };
             let mut user = query.user;

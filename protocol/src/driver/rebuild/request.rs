@@ -6,7 +6,7 @@ use crate::rebuild::candidate::redesign::Redesign;
 use crate::rebuild::method::Terms;
 use crate::rebuild::method::history::Difference;
 use crate::record::Owner;
-use crate::record::rebuild::Flow;
+use crate::record::rebuild::{Flow, WantedQuery};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::cause::FindingCause;
@@ -46,6 +46,12 @@ pub struct Request {
     pub max_threads: Option<u64>,
     /// The condition in `spec.where`.
     pub filter: Option<String>,
+    /// The new queries of a backfill's views (Y-22).
+    pub queries: Vec<WantedQuery>,
+    /// They are instead those that the views had before the last rebuild, which the record has.
+    pub undoes_queries: bool,
+    /// This view has no `TO`, and first gets the target as its table (Y-23).
+    pub inner_view: Option<TableName>,
     /// The spec has `cutover: Manual`, so no pause begins.
     pub manual: bool,
     /// Only tests set this. Nothing but the comparison then notices that copied rows have changed.
@@ -65,7 +71,24 @@ impl Request {
 
     /// Whether a backfill must compare the target with the candidate before it replaces any row.
     pub(super) fn guards_history(&self) -> bool {
+        self.may_not_lose_values() && self.queries.is_empty()
+    }
+
+    /// Whether it must compare the target with its present views instead, because the candidate is meant to differ (Y-22).
+    pub(super) fn guards_old_views(&self) -> bool {
+        self.may_not_lose_values() && !self.queries.is_empty()
+    }
+
+    fn may_not_lose_values(&self) -> bool {
         self.flow.origin.replaces_the_targets_rows() && !Difference::refused(&self.accepted).is_empty()
+    }
+
+    /// Whether the spec asks for nothing but a table for its view.
+    pub(super) fn only_converts(&self) -> bool {
+        self.definition == Some(Redesign::default())
+            && self.flow == Flow::PLAIN
+            && self.filter.is_none()
+            && self.dropped_columns.is_empty()
     }
 
     /// Whether the new table may have other rows or values than the old one.

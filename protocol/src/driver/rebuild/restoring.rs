@@ -6,11 +6,15 @@ use crate::observation::rebuild::{Server, Table, TableSnapshot};
 use crate::rebuild::table::block_numbers;
 use crate::record::rebuild::{Ending, Origin, Rebuild, Stage};
 use crate::sql::marks::Mark;
+use crate::types::identity::ServerUuid;
+use std::collections::BTreeSet;
 
 pub(super) struct Restoring<'r, 'l> {
     pub(super) record: &'r Rebuild,
     pub(super) fate: Fate,
     pub(super) snapshot: &'l TableSnapshot,
+    /// The views of these servers are not ready for inserts (Y-22, Y-23).
+    pub(super) held: &'r BTreeSet<ServerUuid>,
 }
 
 impl<'l> Restoring<'_, 'l> {
@@ -45,7 +49,7 @@ impl<'l> Restoring<'_, 'l> {
             }
             Origin::Target => false,
         };
-        let is_switching = fate == Fate::Dispatched && !self.have_all_switched();
+        let is_switching = (fate == Fate::Dispatched && !self.have_all_switched()) || !self.held.is_empty();
         let feeders_wait = must_follow_the_target && (is_switching || !steps[0].is_empty());
         for level in levels.iter().rev().filter(|_| !feeders_wait) {
             steps.push(self.changes(Mark::Pause, |table| level.contains(&table.name)));
@@ -78,8 +82,10 @@ impl<'l> Restoring<'_, 'l> {
 
     fn changes(&self, mark: Mark, wanted: impl Fn(&Table) -> bool) -> Vec<Change<'l>> {
         let is_dispatched = self.fate == Fate::Dispatched;
-        let is_clear =
-            |server: &&Server| !is_dispatched || server.tables.iter().any(|table| self.is_new_target(table));
+        let is_clear = |server: &&Server| {
+            let has_switched = server.tables.iter().any(|table| self.is_new_target(table));
+            (!is_dispatched || has_switched) && !self.held.contains(&server.uuid)
+        };
         let mut changes = Vec::new();
         let can_change = |server: &&Server| mark != Mark::Numbering || block_numbers::can_be_altered(server);
         for server in self.snapshot.servers.iter().filter(is_clear).filter(can_change) {

@@ -96,7 +96,7 @@ pub(super) async fn set_rates(
     Ok(())
 }
 
-async fn send(run: &mut Run<'_, impl Statements>, orders: Vec<Order>) -> Step<Vec<LocalOutcome>> {
+pub(super) async fn send(run: &mut Run<'_, impl Statements>, orders: Vec<Order>) -> Step<Vec<LocalOutcome>> {
     // If this future is dropped, the statements count as unanswered.
     let before = std::mem::replace(run.late_until_ms, run.now_ms() + LATE_MS);
     let outcomes = run.journal.send(orders).await?;

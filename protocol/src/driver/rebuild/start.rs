@@ -1,14 +1,14 @@
 //! The way of a rebuild to a record that has both of its tables.
 
-use super::creation;
 use super::journal::Journal;
 use super::pair::Pair;
 use super::port::{ReadPorts, RebuildPorts, Statements};
 use super::request::Request;
 use super::run::Run;
 use super::stop::{Step, Stop};
-use super::survey::{Survey, Surveyor, first_survey};
+use super::survey::{Survey, Surveyor, first_survey, survey_conversion};
 use super::view::View;
+use super::{conversion, creation};
 use crate::observation::rebuild::{Both, Table};
 use crate::record::rebuild::{
     Attempts, Creation, Ending, Flow, Group, Proved, Rebuild, Setbacks, Stage, Unscanned,
@@ -23,6 +23,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What a rebuild would refuse, without its record or its publication. It changes nothing.
 pub async fn plan(port: &impl ReadPorts, request: &Request, view: &mut View) -> Result<(), Finding> {
+    if prepare_conversion(port, request, &mut Surveyor::default(), view).await?.is_some() {
+        let warning = "only the new table of the view was checked; the rest of the work is checked when the view has it";
+        view.warnings.extend((!request.only_converts()).then(|| warning.to_owned()));
+        return Ok(());
+    }
     let Some(redesign) = &request.definition else {
         return first_survey(port, request, &mut Surveyor::default(), view).await.map(drop);
     };
@@ -41,6 +46,9 @@ pub(super) async fn first_record<P: RebuildPorts>(
     view: &mut View,
 ) -> Result<Rebuild, Finding> {
     check_target(request, journal).await?;
+    if let Some(record) = prepare_conversion(port, request, surveyor, view).await? {
+        return Ok(record);
+    }
     match &request.definition {
         Some(redesign) => {
             let creation = creation::prepare(port, request, redesign).await?;
@@ -48,6 +56,38 @@ pub(super) async fn first_record<P: RebuildPorts>(
         }
         None => with_tables(request, &first_survey(port, request, surveyor, view).await?),
     }
+}
+
+/// Makes the first record for a view without `TO`, unless that has its table already (Y-23).
+async fn prepare_conversion(
+    port: &impl ReadPorts,
+    request: &Request,
+    surveyor: &mut Surveyor,
+    view: &mut View,
+) -> Result<Option<Rebuild>, Finding> {
+    let Some(name) = &request.inner_view else { return Ok(None) };
+    let Some(Survey { snapshot, .. }) = survey_conversion(port, request, name, surveyor, view).await? else {
+        return Ok(None);
+    };
+    Ok(Some(Rebuild {
+        conversion: Some(conversion::prepare(port, &request.names, name, &snapshot).await?),
+        started_seconds: snapshot.taken_ms() / 1_000,
+        ..without_tables(request)
+    }))
+}
+
+/// The view has its table. This gives the record the rest of the work, or else its ending.
+pub(super) async fn after_the_conversion(
+    run: &mut Run<'_, impl RebuildPorts>,
+    surveyor: &mut Surveyor,
+) -> Step<()> {
+    if run.request.only_converts() || !run.record.lost_inserts.is_empty() {
+        run.record.ending = Some(Ending::Unchanged);
+        return Ok(());
+    }
+    let next = first_record(run.port, run.request, &run.journal, surveyor, run.view).await?;
+    run.record.continue_as(next);
+    Ok(())
 }
 
 /// Creates the candidate, and then gives the record its tables, or else its ending (Y-16).
@@ -64,11 +104,13 @@ pub(super) async fn with_own_candidate(
     let survey = first_survey(run.port, run.request, surveyor, run.view).await.map_err(|why| {
         // Only another definition can help, and its object could not start while this one has the record.
         let is_final = matches!(why.code, ErrorCode::CandidateInvalid | ErrorCode::SpecInvalid)
-            && [Rule::Y1, Rule::Y5, Rule::Y18, Rule::Y21].into_iter().any(|rule| why.is_about(rule));
+            && [Rule::Y1, Rule::Y5, Rule::Y18, Rule::Y21, Rule::Y22]
+                .into_iter()
+                .any(|rule| why.is_about(rule));
         if is_final { Stop::Fail(why) } else { Stop::Wait(why) }
     })?;
     creation::check_unaltered(creation, &Pair::all(&run.request.names, &survey.snapshot)?)?;
-    run.record = with_tables(run.request, &survey)?;
+    run.record.continue_as(with_tables(run.request, &survey)?);
     Ok(())
 }
 
@@ -122,6 +164,8 @@ fn without_tables(request: &Request) -> Rebuild {
         publication: request.publication.clone(),
         stage: Stage::Pending,
         creation: None,
+        conversion: None,
+        former_queries: Vec::new(),
         owns_candidate: request.definition.is_some(),
         definitions: Both::default().map(Digest::of_bytes),
         unequal_options: BTreeSet::new(),

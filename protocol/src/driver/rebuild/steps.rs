@@ -2,6 +2,7 @@
 
 use super::closing::Closing;
 use super::compare::Comparer;
+use super::conversion;
 use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
 use super::copy::{CopyState, RoundEnd, correct, follow_accepted_risks, give_up_merged_tails};
 use super::drain::{send_queued_inserts, time_the_drain};
@@ -15,13 +16,14 @@ use super::rehearsal::{Rehearsal, SLOW_SCAN, time_the_seal};
 use super::request::{Readiness, Request, Wish};
 use super::run::Run;
 use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits, within};
-use super::survey::{Survey, Surveyor, survey};
+use super::survey::{Survey, Surveyor, survey, survey_conversion};
+use super::views::ViewSwitch;
 use crate::rebuild::changes::bulk::undo_all_tails;
 use crate::rebuild::changes::void_all;
 use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::method::Method;
 use crate::rebuild::writers::refresh;
-use crate::record::rebuild::{Attempts, Destination, Origin, Rebuild, Setbacks, Stage};
+use crate::record::rebuild::{Attempts, Conversion, Destination, Origin, Rebuild, Setbacks, Stage};
 use crate::sql::parse::TableName;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
@@ -45,6 +47,7 @@ pub(super) struct Steps {
     pub(super) surveyor: Surveyor,
     /// What the pauses before the last one have refused.
     pub(super) refused: Refused,
+    pub(super) views: ViewSwitch,
     backoff: Option<Backoff>,
     /// When the first comparison ended, by the monotonic clock.
     compared_ms: Option<u64>,
@@ -72,6 +75,9 @@ impl Steps {
         follow_kept_partitions(run, &method).await?;
         follow_accepted_risks(run, &method)?;
         self.comparer.repair(run, &method)?;
+        if !run.record.has_copied() {
+            self.compare_with_the_old_views(run).await?;
+        }
         let has_just_compared = self.has_just_compared(run);
         if !has_just_compared {
             self.catch_up(run, &method).await?;
@@ -81,6 +87,7 @@ impl Steps {
             let survey = self.survey(run).await?;
             self.drain_and_catch_up(run, &survey).await?;
         }
+        self.compare_with_the_old_views(run).await?;
         wait_for_checks_and_cutover(run)?;
         self.wait_until_a_pause_can_succeed(run)?;
         if !has_just_compared {
@@ -88,12 +95,57 @@ impl Steps {
             self.comparer.before_the_pause(run, &method, &mut self.copy).await?;
         }
         let survey = self.survey_for_the_pause(run).await?;
+        self.copy.history.outdate(survey.last_direct_insert_ms);
         self.follow_the_log(run, &survey).await?;
         send_queued_inserts(run, &survey).await?;
         wait_for_long_queries(run, &survey).await?;
         self.rehearse(run, &survey).await?;
         wait_for_refreshes(run, &survey).await?;
         self.pause_and_switch(run, &survey).await
+    }
+
+    /// Gives a view without `TO` its table, if a pause can succeed now. The caller finishes that, and lifts the pause (Y-23).
+    pub(super) async fn convert(
+        &mut self,
+        run: &mut Run<'_, impl RebuildPorts>,
+        conversion: &Conversion,
+    ) -> Step<()> {
+        self.follow_the_spec(run);
+        let survey =
+            survey_conversion(run.port, run.request, &conversion.view, &mut self.surveyor, run.view).await?;
+        let survey =
+            survey.ok_or_else(|| changed(Rule::Y23, "somebody else has given the view that table"))?;
+        wait_while_suspended(run)?;
+        if run.request.manual {
+            let message = "toTable: the view gets its table in a pause of its own, and cutover: Manual allows none; do that in a rebuild without further changes first";
+            return Err(Rule::Y23.blocks(ErrorCode::SpecInvalid, message).into());
+        }
+        conversion::create_table(run, conversion, &survey.snapshot).await?;
+        self.wait_until_a_pause_can_succeed(run)?;
+        let begun_ms = run.now_ms();
+        if begun_ms < *run.late_until_ms {
+            return Err(Stop::Later(RETRY_MS, None));
+        }
+        conversion::link(run, conversion, &survey.snapshot).await?;
+        let round_ms = run.now_ms() - begun_ms;
+        let drain_ms = time_the_drain(run, &survey.background(|_| true)).await?;
+        Rehearsal { drain_ms, round_ms, ..Rehearsal::default() }.fits(run.request.max_pause_ms)?;
+        wait_for_long_queries(run, &survey).await?;
+        wait_for_refreshes(run, &survey).await?;
+        self.pause_and_switch(run, &survey).await
+    }
+
+    /// Does so once, and again after rows were copied again (Y-22).
+    async fn compare_with_the_old_views(&mut self, run: &mut Run<'_, impl RebuildPorts>) -> Step<()> {
+        if !run.request.guards_old_views() || self.copy.history.verdict(run)? {
+            return Ok(());
+        }
+        let survey = self.survey(run).await?;
+        run.view.is_proving = true;
+        run.announce();
+        self.copy.history.compare_with_the_old_views(run, &survey, &mut self.copy.pace).await?;
+        run.view.is_proving = false;
+        Ok(())
     }
 
     /// What the status says between two pauses.
@@ -292,16 +344,20 @@ impl Steps {
     }
 
     async fn pause_and_switch(&mut self, run: &mut Run<'_, impl RebuildPorts>, survey: &Survey) -> Step<()> {
-        if run.port.is_interrupted() || run.record.stage != Stage::Proved {
+        if run.port.is_interrupted() || (run.record.has_begun() && run.record.stage != Stage::Proved) {
             return Ok(());
         }
         pause::begin(run, survey).await?;
-        self.due_ms = None;
+        (self.due_ms, self.views) = (None, ViewSwitch::default());
         if run.view.refused_inserts.is_some() || run.record.pauses_ms.is_empty() {
             let by_user = run.view.refused_inserts.clone().unwrap_or_default();
             self.refused = Refused { by_user, until_ms: survey.snapshot.taken_ms() };
         }
         let why = match self.switch(run, survey).await {
+            Ok(()) if run.record.converted_view().is_some() => {
+                self.backoff = None;
+                return Ok(());
+            }
             Ok(()) => waits(Rule::Y4, "the statement was not sent"),
             Err(Stop::Wait(why)) => why,
             Err(stop) => return Err(stop),
@@ -319,7 +375,7 @@ impl Steps {
         }
         let mut switch =
             Switch { run, copy: &mut self.copy, comparer: &mut self.comparer, survey, doing: "" };
-        let why = match within(port, left_ms, Box::pin(switch.until_dispatched())).await {
+        let why = match within(port, left_ms, Box::pin(switch.until_no_way_back())).await {
             Some(result) => return result,
             None if port.is_interrupted() => {
                 waits(Rule::Y4, "the operator is stopping, or the object has changed")

@@ -48,6 +48,13 @@ impl Method {
         }
     }
 
+    /// Makes the comparison of a backfill with its target look for this difference too.
+    pub(crate) fn look_for(&mut self, difference: super::history::Difference) {
+        if let Input::Kept(recomputation) = &mut self.input {
+            recomputation.history.refused.insert(difference);
+        }
+    }
+
     pub(super) fn views_mut(&mut self) -> &mut [Self] {
         match &mut self.input {
             Input::Kept(recomputation) => &mut recomputation.views,

@@ -66,6 +66,24 @@ pub fn confirmed(first: &[Mismatches], second: Vec<Mismatches>) -> (Vec<Mismatch
     (united(certain), united(unsure))
 }
 
+/// Leaves out the keys that an earlier read has found equal, because only a running insert can make those differ now. Keys are told
+/// apart only if the samples have all that differ in a partition.
+pub(crate) fn still_differing(earlier: &[Mismatches], mut now: Vec<Mismatches>) -> Vec<Mismatches> {
+    let is_whole = |group: &Mismatches| group.keys == group.samples.len() as u64;
+    now.retain_mut(|group| {
+        let before = Vec::from_iter(earlier.iter().filter(|other| other.partition == group.partition));
+        if is_whole(group) && before.iter().all(|other| is_whole(other)) {
+            let hashes = BTreeSet::from_iter(
+                before.iter().flat_map(|other| &other.samples).map(|sample| sample.key_hash),
+            );
+            group.samples.retain(|sample| hashes.contains(&sample.key_hash));
+            group.keys = group.samples.len() as u64;
+        }
+        !before.is_empty() && group.keys > 0
+    });
+    now
+}
+
 /// Each shard and each slice has groups of its own.
 fn united(mut groups: Vec<Mismatches>) -> Vec<Mismatches> {
     groups.sort_by_key(|group| (group.partition.clone(), group.kind));

@@ -6,8 +6,9 @@ mod mismatch;
 mod scope;
 
 pub use definitions::{Stored, Writer};
+pub(crate) use mismatch::still_differing;
 pub use mismatch::{Mismatch, Mismatches, Sample, confirmed};
-pub use scope::{Bound, Change, Scope, Slice};
+pub use scope::{Bound, Change, Scope, Slice, Slices};
 
 use crate::rebuild::method::Method;
 use crate::rebuild::method::feed::{Feed, Merged};

@@ -4,6 +4,8 @@ use super::Rollup;
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::parse::TableName;
 use std::collections::BTreeSet;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// An element with a longer value than this many hexadecimal digits is unbounded.
 const DIGITS_MAX: usize = 400;
@@ -35,13 +37,56 @@ impl Slice {
 }
 
 impl Scope {
-    pub fn slices(&self, count: u64) -> Vec<Self> {
-        (0..count).map(|index| Self { slice: Slice { index, count }, ..self.clone() }).collect()
+    /// All rows of the rollup, over its sources as they are.
+    pub fn whole(rollup: Rollup, now_ms: u64) -> Self {
+        Self {
+            rollup,
+            changes: Vec::new(),
+            bounds: Vec::new(),
+            cluster: None,
+            now_seconds: now_ms / 1_000,
+            slice: Slice::WHOLE,
+        }
+    }
+}
+
+/// Into how many slices the queries about one rollup are divided. If one lacks memory, it and all later ones get smaller slices.
+#[derive(Debug)]
+pub struct Slices(AtomicU64);
+
+impl Default for Slices {
+    fn default() -> Self {
+        Self(AtomicU64::new(1))
+    }
+}
+
+impl Slices {
+    pub(crate) fn of(&self, scope: &Scope) -> Vec<Scope> {
+        let count = self.0.load(Relaxed);
+        (0..count).map(|index| Scope { slice: Slice { index, count }, ..scope.clone() }).collect()
     }
 
-    /// How many slices to try after a query has lacked memory with so many.
-    pub fn more_slices(&self, count: u64) -> Option<u64> {
-        Some(count * 4).filter(|more| *more <= SLICES_MAX && !self.rollup.steady_elements.is_empty())
+    /// Runs a query for one slice after the other, and gives the rows of all.
+    pub async fn read<T, E, F: Future<Output = Result<Vec<T>, E>>>(
+        &self,
+        scope: &Scope,
+        lacks_memory: impl Fn(&E) -> bool,
+        read: impl Fn(Scope) -> F,
+    ) -> Result<Vec<T>, E> {
+        'again: loop {
+            let (more, mut all) = (self.0.load(Relaxed) * 4, Vec::new());
+            let can_divide = more <= SLICES_MAX && !scope.rollup.steady_elements.is_empty();
+            for slice in self.of(scope) {
+                match read(slice).await {
+                    Err(error) if can_divide && lacks_memory(&error) => {
+                        self.0.store(more, Relaxed);
+                        continue 'again;
+                    }
+                    answer => all.extend(answer?),
+                }
+            }
+            return Ok(all);
+        }
     }
 }
 

@@ -321,15 +321,22 @@ impl<'a> Inflow<'a> {
     }
 
     /// Finds the views, Distributed tables and Buffer tables whose rows would not fit the new table's columns. A Distributed or Buffer
-    /// table that nothing writes to is left out.
-    pub(crate) fn on_forwarders(&self, writers: &[Writer], mapping: &Mapping) -> Vec<Effect> {
+    /// table that nothing writes to is left out, and so is a view that `changes` with the table.
+    pub(crate) fn on_forwarders(
+        &self,
+        writers: &[Writer],
+        mapping: &Mapping,
+        changes: impl Fn(&TableName) -> bool,
+    ) -> Vec<Effect> {
         let views = self.inlets.tables().filter(|it| self.is(it, EngineClass::MaterializedView));
         let entered = BTreeSet::from_iter(
             writers.iter().filter_map(|it| self.inlets.entered_by(&it.query)).chain(views),
         );
         let used = BTreeSet::from_iter(entered.into_iter().flat_map(|it| self.reached_from(it)));
         let is_last = |it: &&&Table| {
-            used.contains(&it.name) && self.inlets.after(&it.name).any(|to| self.inlets.is_end(to))
+            used.contains(&it.name)
+                && !changes(&it.name)
+                && self.inlets.after(&it.name).any(|to| self.inlets.is_end(to))
         };
         let misfit =
             |it: &&Table| Some(on_table(it, Some(Risk::ChangedColumns), &forwarded_misfit(it, mapping)?));

@@ -10,6 +10,7 @@
 //! Every match names each case, so a new one does not compile until each rule is decided for it. The rules for one INSERT are in
 //! `crate::rebuild::method::input`.
 
+use super::QueryChange;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use serde::{Deserialize, Serialize};
@@ -202,6 +203,9 @@ pub struct StoredViews {
     pub(crate) routes: Vec<Route>,
     /// Of the views' queries, and of the sources' definitions and replica groups.
     pub(crate) design: Digest,
+    /// The views that get another query at the switch. The digest has their old ones (Y-22).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) changes: Vec<QueryChange>,
     /// The digest of the sharding key and the weights, for each view that sends rows to other shards.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) shardings: Vec<Digest>,

@@ -4,12 +4,15 @@
 mod compared;
 mod flow;
 mod group;
+mod views;
 
 pub(crate) use compared::Contents;
 pub use compared::{Compared, Sum};
 pub use flow::{Destination, Flow, Origin};
 pub(crate) use flow::{Route, StoredSharding, StoredViews};
 pub(crate) use group::{Bulk, Checkpoint, ExpiringPart, Group, Open, Proved, Seal, Sliced, Tail, Watermark};
+pub use views::WantedQuery;
+pub(crate) use views::{Conversion, QueryChange};
 
 use super::{Owner, RawRow};
 use crate::observation::parts::Ends;
@@ -48,6 +51,12 @@ pub struct Rebuild {
     /// While this is set, the candidate may not exist yet, and the fields about the two tables are empty (Y-16).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) creation: Option<Creation>,
+    /// While this is set, the target is a table that a view without `TO` is to get, and there is no candidate yet (Y-23).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) conversion: Option<Conversion>,
+    /// The queries that the views had before the last rebuild that has switched the target, if it changed them (Y-22).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) former_queries: Vec<WantedQuery>,
     /// The rebuild creates its candidate, and so drops it if it ends without a switch.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) owns_candidate: bool,
@@ -285,6 +294,9 @@ pub(crate) struct Rebuilt {
     /// A rebalance or a union has moved rows between servers, so the servers cannot go back one by one.
     #[serde(default, rename = "rebalanced", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rows_moved: bool,
+    /// Views have got other queries with the new table (Y-22).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) views_changed: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) comparison: Option<Compared>,
 }
@@ -292,7 +304,44 @@ pub(crate) struct Rebuilt {
 impl Rebuild {
     /// Whether the record has both tables. Only then does the rebuild have a publication.
     pub fn has_begun(&self) -> bool {
-        self.creation.is_none()
+        self.creation.is_none() && self.conversion.is_none()
+    }
+
+    /// The view without `TO` that has the target as its table by now, or is bound to get it.
+    pub fn converted_view(&self) -> Option<&TableName> {
+        self.conversion
+            .as_ref()
+            .filter(|conversion| conversion.linked.is_some())
+            .map(|conversion| &conversion.view)
+    }
+
+    /// The name under which inserts reach the table that is paused last.
+    pub(crate) fn written_table(&self) -> TableName {
+        self.conversion
+            .as_ref()
+            .map_or_else(|| self.names.target_name(), |conversion| conversion.view.clone())
+    }
+
+    pub(crate) fn query_changes(&self) -> &[QueryChange] {
+        self.flow.origin.views().map_or(&[], |views| &views.changes)
+    }
+
+    /// The queries that an undo gives the views if it comes after this rebuild.
+    pub(crate) fn queries_to_undo(&self) -> Vec<WantedQuery> {
+        if !matches!(self.ending, Some(Ending::Switched { .. })) {
+            return self.former_queries.clone();
+        }
+        let former = |QueryChange { view, old, .. }: &QueryChange| WantedQuery {
+            view: Some(format!("{}.{}", view.database, view.table)),
+            query: old.clone(),
+        };
+        self.query_changes().iter().map(former).collect()
+    }
+
+    /// Takes the record of the same rebuild's next phase, and keeps what outlasts a phase.
+    pub(crate) fn continue_as(&mut self, next: Self) {
+        let earlier = std::mem::replace(self, next);
+        (self.former_queries, self.pauses_ms) = (earlier.former_queries, earlier.pauses_ms);
     }
 
     /// Why a rebuild that has an ending has not succeeded.
@@ -366,7 +415,11 @@ impl Rebuild {
 
     /// No table is paused any more. Without an ending, the rebuild tries again.
     pub(crate) fn finish_lifting(&mut self) {
-        self.stage = if self.ending.is_some() { Stage::Ended } else { Stage::Proved };
+        self.stage = match self.ending {
+            Some(_) => Stage::Ended,
+            None if self.has_begun() => Stage::Proved,
+            None => Stage::Pending,
+        };
         self.comparison.take_if(|_| !matches!(self.ending, Some(Ending::Switched { .. })));
     }
 
@@ -431,6 +484,7 @@ impl Rebuild {
             uid: self.owner.uid.clone(),
             proof,
             rows_moved: self.flow.pools_rows(),
+            views_changed: !self.query_changes().is_empty(),
             comparison: self.comparison.clone(),
         }
     }

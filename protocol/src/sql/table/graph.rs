@@ -113,10 +113,7 @@ pub(crate) fn may_be(destination: &TableName, table: &TableName) -> bool {
 }
 
 /// The starts, and all that repeated steps lead to. It ends in a cycle too.
-pub(crate) fn reachable<T: Ord>(
-    starts: impl IntoIterator<Item = T>,
-    step: impl Fn(&T) -> Vec<T>,
-) -> BTreeSet<T> {
+pub fn reachable<T: Ord>(starts: impl IntoIterator<Item = T>, step: impl Fn(&T) -> Vec<T>) -> BTreeSet<T> {
     let (mut found, mut open) = (BTreeSet::new(), Vec::from_iter(starts));
     while let Some(next) = open.pop() {
         if !found.contains(&next) {

@@ -2,7 +2,7 @@
 
 use crate::sql::lexer::{Token, lex};
 use crate::sql::parse::TableName;
-use crate::sql::walk::{find, name, outer, parenthesised};
+use crate::sql::walk::{find, name, name_or_text, outer, parenthesised};
 
 /// The clauses of a materialized view between its name and its columns or its query.
 pub(crate) struct Clauses<'a>(pub(crate) &'a [Token]);
@@ -55,13 +55,39 @@ pub(crate) fn source(create: &str) -> Option<TableName> {
         }
         let Some(subquery) = parenthesised(from) else {
             // A server may print a database before the name of a subquery of the WITH clause.
-            let declares = |three: &[Token], table: &str| {
-                name(&three[0]) == Some(table) && three[1].is_word("AS") && three[2] == Token::Symbol('(')
-            };
-            return qualified(from)
-                .filter(|found| !tokens.windows(3).any(|three| declares(three, &found.table)));
+            return qualified(from).filter(|found| !declares(&tokens, &found.table));
         };
         query = subquery;
+    }
+}
+
+/// Whether a WITH clause has a subquery of this name.
+pub(crate) fn declares(tokens: &[Token], table: &str) -> bool {
+    tokens.windows(3).any(|three| {
+        name(&three[0]) == Some(table) && three[1].is_word("AS") && three[2] == Token::Symbol('(')
+    })
+}
+
+/// Whose rights a materialized view runs with.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Security {
+    /// It has no `SQL SECURITY`.
+    OfWriters,
+    OfDefiner(String),
+    /// It has `SQL SECURITY NONE`.
+    Unchecked,
+}
+
+impl Security {
+    pub(crate) fn of(create: &str) -> Self {
+        let tokens = lex(create);
+        let clauses = &tokens[..find(&tokens, "AS").unwrap_or(tokens.len())];
+        let after = |keyword: &str, distance: usize| clauses.get(find(clauses, keyword)? + distance);
+        match (after("SECURITY", 1), after("DEFINER", 2).and_then(name_or_text)) {
+            (Some(kind), _) if kind.is_word("NONE") => Self::Unchecked,
+            (_, Some(definer)) => Self::OfDefiner(definer.to_owned()),
+            _ => Self::OfWriters,
+        }
     }
 }
 
@@ -75,7 +101,7 @@ pub fn tables_read(query: &str) -> Vec<TableName> {
 }
 
 /// A column follows ARRAY JOIN, IS DISTINCT FROM and WITH FILL FROM.
-fn is_before_table(tokens: &[Token], at: usize) -> bool {
+pub(crate) fn is_before_table(tokens: &[Token], at: usize) -> bool {
     let is =
         |token: &Token, words: &[&str]| matches!(token, Token::Word(word) if words.contains(&word.as_str()));
     is(&tokens[at], &["FROM", "JOIN"])

@@ -23,6 +23,7 @@ mod shards;
 mod source;
 pub(in crate::clickhouse) mod storage;
 pub(in crate::clickhouse) mod sums;
+pub(in crate::clickhouse) mod views;
 
 pub(crate) use blocks::late_rows;
 pub(in crate::clickhouse) use pieces::policies;
@@ -259,7 +260,8 @@ pub(in crate::clickhouse) fn flush(distributed: &TableName) -> Sql {
 
 pub(in crate::clickhouse) fn create(new: &NewTable) -> Sql {
     let uuid = new.uuid.as_ref().map(|uuid| format!(" UUID {}", literal(uuid))).unwrap_or_default();
-    Sql(format!("CREATE TABLE IF NOT EXISTS {}{uuid} {}", table(&new.name), new.definition))
+    let kind = if new.is_view { "MATERIALIZED VIEW" } else { "TABLE" };
+    Sql(format!("CREATE {kind} IF NOT EXISTS {}{uuid} {}", table(&new.name), new.definition))
 }
 
 pub(in crate::clickhouse) fn drop_candidate(name: &TableName) -> Sql {

@@ -127,6 +127,7 @@ pub(in crate::clickhouse) fn text(of: &TextOf) -> Sql {
             )
         }
         TextOf::OwnZone => "SELECT timezone()".to_owned(),
+        TextOf::OwnUser => "SELECT currentUser()".to_owned(),
         TextOf::Today => "SELECT toString(today())".to_owned(),
     })
 }

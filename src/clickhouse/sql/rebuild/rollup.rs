@@ -107,7 +107,11 @@ pub(in crate::clickhouse) fn answer(scope: &Scope, ask: &RollupAsk) -> Sql {
     };
     let results = |source: Source| format!("({}) WHERE {}", all_results(scope, source), lasts(scope, 0));
     Sql(match ask {
-        RollupAsk::Extremes(bounds) => extremes(scope, bounds),
+        RollupAsk::Extremes(bounds) => extremes(bounds, &changed_keys(scope, bounds)),
+        RollupAsk::StoredExtremes { bounds, partitions } => {
+            let (keys, name) = (keys(bounds, str::to_owned), named(scope, &rollup.table().name));
+            extremes(bounds, &format!("{keys} FROM {name} WHERE {}", in_partitions(partitions)))
+        }
         RollupAsk::StoredPartitions => {
             let rows = format!(
                 "{} WHERE {} AND {}",
@@ -171,33 +175,40 @@ pub(in crate::clickhouse) fn progress(tag: &str) -> Inner {
     ))
 }
 
-fn extremes(scope: &Scope, bounds: &[Bound]) -> String {
-    let keys = |value: &dyn Fn(&str) -> String| {
-        let each = bounds
-            .iter()
-            .enumerate()
-            .map(|(at, bound)| format!(", {} AS __our_key{at}", value(&bound.element)));
-        format!("SELECT 1 AS __our_row{}", String::from_iter(each))
-    };
+fn keys(bounds: &[Bound], value: impl Fn(&str) -> String) -> String {
+    let each =
+        bounds.iter().enumerate().map(|(at, bound)| format!(", {} AS __our_key{at}", value(&bound.element)));
+    format!("SELECT 1 AS __our_row{}", String::from_iter(each))
+}
+
+/// The keys that the views give for the old and the new rows.
+fn changed_keys(scope: &Scope, bounds: &[Bound]) -> String {
     let changed =
         scope.rollup.method.feeds().filter(|(view, _)| change_of(scope, &view.mapping.old.name).is_some());
     let each = changed.map(|(view, feed)| match needs_origins(view) {
         true => {
             let rows = source_rows(scope, view, feed, Source::Changed);
-            format!("{} FROM ({rows})", keys(&|element| on_source(view, element).unwrap_or_default()))
+            format!("{} FROM ({rows})", keys(bounds, |element| on_source(view, element).unwrap_or_default()))
         }
         false => {
-            format!("{} FROM ({})", keys(&str::to_owned), results(scope, view, feed, Source::Changed, &[]))
+            format!(
+                "{} FROM ({})",
+                keys(bounds, str::to_owned),
+                results(scope, view, feed, Source::Changed, &[])
+            )
         }
     });
+    Vec::from_iter(each).join(" UNION ALL ")
+}
+
+fn extremes(bounds: &[Bound], keys: &str) -> String {
     let texts = bounds.iter().enumerate().flat_map(|(at, bound)| {
         let zone = if bound.data_type.starts_with("DateTime") { ", 'UTC'" } else { "" };
         ["min", "max"].map(|extreme| format!("hex(toString({extreme}(__our_key{at}){zone})), ',', "))
     });
     format!(
-        "SELECT CAST(concat({}'', ''), 'String') AS __our_text FROM ({}) HAVING count() > 0",
+        "SELECT CAST(concat({}'', ''), 'String') AS __our_text FROM ({keys}) HAVING count() > 0",
         String::from_iter(texts),
-        Vec::from_iter(each).join(" UNION ALL ")
     )
 }
 

@@ -1,10 +1,9 @@
 //! The statements that a refusal prints work while clients insert.
 
-use super::command::without_login;
 use crate::commands::cli::text;
-use crate::rebuild::bed::{OLD, QUEUED};
+use crate::rebuild::bed::QUEUED;
 use crate::stage::{Stage, expect};
-use publication_e2e::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
+use publication_e2e::writers::{EVENTS, FIRST_ID, Writer, Writers};
 use publication_e2e::{Error, Result};
 use std::time::Duration;
 
@@ -12,48 +11,6 @@ use std::time::Duration;
 pub fn statement<'a>(said: &'a str, start: &str) -> Result<&'a str> {
     let found = said.find(start).and_then(|at| said[at..].split_once(';'));
     found.map(|(statement, _)| statement).ok_or_else(|| Error::other(format!("no {start}"), said))
-}
-
-/// The source has lost January, which the view has counted.
-// proves: Y-16
-pub async fn view_without_to(s: &mut Stage) -> Result<()> {
-    const VIEW: &str = "ENGINE = ReplicatedSummingMergeTree('/fixed/{db}/{shard}', '{replica}') ORDER BY day \
-        AS SELECT day, sum(own) AS hits FROM (SELECT toDate(at) AS day, user_id, count() AS own FROM {db}.events GROUP BY day, user_id) GROUP BY day";
-    s.allow_definitions().await?;
-    s.grant_besides("--backfill").await?;
-    s.merge_tree("events", EVENTS, "", OLD).await?;
-    s.create("MATERIALIZED VIEW", "daily", VIEW).await?;
-    s.on_first(&format!("INSERT INTO {{db}}.events {}", events(2_000))).await?;
-    s.on_first("ALTER TABLE {db}.events DROP PARTITION 202601").await?;
-    let (writers, db) = (s.writers(&[]).await?, &s.database);
-    let backfill = async |table: &str, code, words: &str| {
-        let line = format!(
-            "backfill {db}.{table} --cluster platform/analytics --yes --max-pause 1m --accept OtherBatches"
-        );
-        without_login(s, &Vec::from_iter(line.split(' ')), code, words).await
-    };
-    let said = backfill("daily", 1, "Only then drop the old view").await?;
-    let steps = Vec::from_iter(said.lines().filter(|it| it.starts_with("  (")));
-    expect(&said, &steps.len(), &5)?;
-    s.rebuild_command(&["backfill", "daily"], 1, &steps).await?;
-
-    s.on_first(statement(steps[0], "CREATE TABLE")?).await?;
-    s.on_first(&s.on_first(statement(steps[1], "SELECT")?).await?).await?;
-    let instead = format!("table {db}.daily_data instead");
-    backfill("daily_feed", 1, &instead).await?;
-    s.rebuild_command(&["backfill", "daily_feed"], 1, &[&instead]).await?;
-    s.env.cluster.create_distributed(db, "daily_all", "daily_data", "rand()").await?;
-    backfill("daily_all", 1, &instead).await?;
-    backfill("daily_data", 0, "has the rows of its views").await?;
-    for start in ["ALTER TABLE", "INSERT INTO"] {
-        s.on_first(&statement(steps[3], start)?.replace("<old keys>", "day < '2026-02-10'")).await?;
-    }
-
-    writers.all_get_in().await?;
-    let all = (2_000 + writers.stop().await?.acknowledged.len()).to_string();
-    s.everywhere_gives("SELECT sum(hits) FROM {db}.daily", &all).await?;
-    let days = |table: &str| format!("SELECT day, sum(hits) FROM {{db}}.{table} GROUP BY day ORDER BY day");
-    s.everywhere_gives(&days("daily_data"), &s.on_first(&days("daily")).await?).await
 }
 
 /// The writers' rows get their `trace` as text, from a view into the Distributed table.

@@ -40,7 +40,6 @@ pub const CASES: &[Case] = &[
     case("rebuild_defined_again_without_the_login", ONE_SERVER, |s| Box::pin(repeated::nested(s))),
     case("rebuild_command_dry_run_leaves_nothing", ONE_SERVER, |s| Box::pin(choices::dry_run(s))),
     case("rebuild_command_copies_only_matching_rows", ONE_SERVER, |s| Box::pin(choices::filter(s))),
-    case("rebuild_advises_on_a_view_without_to", 2, |s| Box::pin(advice::view_without_to(s))),
     case("rebuild_advises_on_a_uuid_below_a_distributed_table", TWO_BY_ONE, |s| {
         Box::pin(advice::uuid_below_distributed(s))
     }),

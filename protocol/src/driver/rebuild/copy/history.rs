@@ -13,7 +13,7 @@ use crate::driver::rebuild::pair::{Pair, sync_all};
 use crate::driver::rebuild::port::{DifferingKeys, Queries, QueryLog, Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::run::Run;
-use crate::driver::rebuild::stop::Step;
+use crate::driver::rebuild::stop::{Step, waits};
 use crate::driver::rebuild::survey::Survey;
 use crate::observation::parts::Ends;
 use crate::rebuild::chunks::chunk::{Across, Ranges, Size, uncopied};
@@ -36,10 +36,14 @@ pub(in crate::driver::rebuild) struct Comparison {
     /// are stale.
     corrections: u64,
     /// The differences that this check has looked for. If the spec accepts other risks now, the other fields are stale too.
-    refused: BTreeSet<Difference>,
+    pub(super) refused: BTreeSet<Difference>,
     /// For each replica group and partition of the target, the block number below which the parts have been checked.
-    judged: Vec<Ends>,
-    found: Vec<DifferingKeys>,
+    pub(super) judged: Vec<Ends>,
+    /// When the comparison with the old views began, by the servers' clocks.
+    pub(super) judged_ms: u64,
+    pub(super) found: Vec<DifferingKeys>,
+    /// That comparison could not tell.
+    pub(super) doubt: Option<Finding>,
     new_rollup: NewRollup,
     reach: Reach,
 }
@@ -57,15 +61,29 @@ enum Reach {
 }
 
 impl Comparison {
+    pub(super) fn of<P>(run: &Run<'_, P>) -> Self {
+        let refused = Difference::refused(&run.request.accepted);
+        Self { corrections: run.record.corrections, refused, ..Self::default() }
+    }
+
+    /// Forgets a comparison with the old views if a client has inserted into the target itself since. Nothing else would find its rows.
+    pub(in crate::driver::rebuild) fn outdate(&mut self, last_direct_insert_ms: u64) {
+        if (1..=last_direct_insert_ms).contains(&self.judged_ms) {
+            *self = Self::default();
+        }
+    }
+
     /// Returns true if the check has found no difference, and false if it has yet to run on the current copy. Fails if it found one.
     pub(in crate::driver::rebuild) fn verdict<P>(&self, run: &Run<'_, P>) -> Result<bool, Finding> {
         let is_current = self.corrections == run.record.corrections
             && self.refused == Difference::refused(&run.request.accepted)
             && !self.judged.is_empty();
-        if !is_current || self.found.is_empty() {
-            return Ok(is_current);
+        match &self.doubt {
+            _ if !is_current => Ok(false),
+            Some(doubt) => Err(doubt.clone()),
+            None if self.found.is_empty() => Ok(true),
+            None => Err(self.refusal()),
         }
-        Err(self.refusal())
     }
 
     fn refusal(&self) -> Finding {
@@ -108,7 +126,7 @@ impl Comparison {
 
     /// Discards a result that found differences, so that the check runs again. The user may have corrected the tables meanwhile.
     pub(super) fn forget_differences(&mut self) {
-        if !self.found.is_empty() {
+        if !self.found.is_empty() || self.doubt.is_some() {
             *self = Self::default();
         }
     }
@@ -123,12 +141,14 @@ impl Comparison {
         copiers: &[Copier<'_>],
         pace: &mut Pace,
     ) -> Step<()> {
+        if run.request.guards_old_views() && !self.verdict(run)? {
+            return Err(waits(Rule::Y22, "the target has to be compared with its present views again").into());
+        }
         if !run.request.guards_history() {
             return Ok(());
         }
         if !self.verdict(run)? {
-            let refused = Difference::refused(&run.request.accepted);
-            *self = Self { corrections: run.record.corrections, refused, ..Self::default() };
+            *self = Self::of(run);
         }
         if run.record.flow.links_groups() {
             self.reach = Reach::AllShards;
@@ -176,7 +196,7 @@ impl Comparison {
     }
 
     /// Searches the target's parts that are not checked yet for keys that differ in the candidate.
-    async fn search(
+    pub(super) async fn search(
         &mut self,
         run: &Run<'_, impl Statements + Rows>,
         method: &Method,

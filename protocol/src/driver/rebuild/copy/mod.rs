@@ -11,6 +11,7 @@ mod merges;
 mod moves;
 mod new_rollup;
 mod numbering;
+mod old_views;
 mod order;
 mod pace;
 mod policies;

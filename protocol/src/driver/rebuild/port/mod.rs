@@ -11,6 +11,7 @@ pub use statements::*;
 
 use super::view::View;
 use crate::admission::activity::RunningQuery;
+use crate::admission::preflight::Grant;
 use crate::admission::preflight::server_settings::Settings;
 use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
@@ -42,8 +43,8 @@ pub const QUERY_PREFIX: &str = "chpub1-rebuild-";
 pub trait ReadPorts: Tables + QueryLog + Rows + Workloads {}
 impl<P: Tables + QueryLog + Rows + Workloads> ReadPorts for P {}
 
-pub trait RebuildPorts: ReadPorts + Statements {}
-impl<P: ReadPorts + Statements> RebuildPorts for P {}
+pub trait RebuildPorts: ReadPorts + Statements + RollupRows {}
+impl<P: ReadPorts + Statements + RollupRows> RebuildPorts for P {}
 
 /// The operator's process around the rebuild.
 pub trait Process: Environment + Sync {
@@ -96,6 +97,10 @@ pub trait Tables: Process {
     fn has_backlog(&self) -> impl Reply<bool>;
     /// The state of these refreshable views on every server that has them (Y-9).
     fn refreshes(&self, views: &[TableName]) -> impl Reply<Vec<Refresh>>;
+    /// The grants of this user and of its default roles on one server, or else those of the operator's user (Y-22).
+    fn grants(&self, server: &ServerUuid, user: Option<&str>) -> impl Reply<Vec<Grant>>;
+    /// The views, dictionaries, row policies and grants that name one of these tables on any server, each worded for a message (Y-23).
+    fn mentions(&self, tables: &[TableName]) -> impl Reply<Vec<String>>;
     /// The running and the queued merges of these tables, on any server (Y-2).
     fn merges(&self, tables: &[TableName]) -> impl Reply<Merges>;
 }

@@ -145,6 +145,8 @@ pub enum TextOf {
     StoragePolicy(TableName),
     /// The time zone of the `rebuildUser` (Y-12).
     OwnZone,
+    /// Its name (Y-23).
+    OwnUser,
     Today,
 }
 

@@ -21,11 +21,13 @@ pub trait RollupRows {
     ) -> impl Reply<Vec<Mismatches>, QueryError>;
 }
 
-/// A question whose answer is a list of texts. All but the first are about the rows inside the box.
+/// A question whose answer is a list of texts. All but the first two are about the rows inside the box.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RollupAsk {
     /// The lowest and the highest value of each element in the results for the old and the new rows. There is no answer without a result.
     Extremes(Vec<Bound>),
+    /// The same for the stored rows of these partitions.
+    StoredExtremes { bounds: Vec<Bound>, partitions: Vec<String> },
     /// The partitions in which the rollup has rows.
     StoredPartitions,
     /// The partitions in which the views give rows over their sources as they will be.

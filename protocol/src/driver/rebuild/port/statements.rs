@@ -73,11 +73,30 @@ pub enum Statement {
     /// Does nothing if the table exists (Y-16).
     Create(NewTable),
     Drop(TableName),
+    /// It can be repeated, and acts on one replica (Y-22).
+    ModifyQuery {
+        view: TableName,
+        query: String,
+    },
+    /// Replaces these partitions by those of another table, or else drops them (Y-23).
+    Link {
+        table: TableName,
+        from: Option<TableName>,
+        partitions: Vec<String>,
+    },
+    /// Exchanges the names of two views (Y-23).
+    Exchange(TableName, TableName),
+    Rename {
+        from: TableName,
+        to: TableName,
+    },
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NewTable {
     pub name: TableName,
+    /// It is a materialized view.
+    pub is_view: bool,
     /// A Replicated database chooses it.
     pub uuid: Option<String>,
     /// What follows the name.

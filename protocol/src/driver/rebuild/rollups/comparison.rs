@@ -4,12 +4,11 @@ use super::fill::Filler;
 use super::{RollupPorts, settle};
 use crate::admission::partitions::shown as listed;
 use crate::admission::rollups::{outdated, shown};
+use crate::driver::intent::invariant;
 use crate::driver::rebuild::port::RollupAsk;
-use crate::observation::rebuild::Server;
-use crate::rebuild::rollup::{Mismatch, Mismatches, Question, Scope, confirmed};
+use crate::rebuild::rollup::{Mismatch, Mismatches, Question, confirmed};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::ServerUuid;
 use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::text::amount;
@@ -40,37 +39,18 @@ impl<P: RollupPorts> Filler<'_, P> {
 
     /// The differences that neither a running insert nor a rebalance of the source explains.
     async fn certain(&self, question: &Question) -> Result<Vec<Mismatches>, Finding> {
-        let (mut scope, mut servers) = (self.scope.clone(), self.surveyed.copiers.as_slice());
-        let mut first = self.read(servers, &scope, question).await?;
-        if !first.is_empty() && servers.len() > 1 {
-            let cluster = self.job.tables.first().map(|table| table.names.cluster.clone());
-            let across = Scope { cluster, ..scope.clone() };
-            // Without the grant for that, each shard's own result stands.
-            if let Ok(found) = self.read(&servers[..1], &across, question).await {
-                (scope, servers, first) = (across, &servers[..1], found);
-            }
-        }
+        let (mut scope, failed) = (self.scope.clone(), |failed| self.failed(failed));
+        let cluster = &self.job.tables.first().ok_or_else(invariant)?.names.cluster;
+        let first = self.reads.first_mismatches(&mut scope, cluster, question).await.map_err(failed)?;
         if first.is_empty() {
             return Ok(first);
         }
         let sources = self.surveyed.routes.iter().map(|route| route.source.clone());
         settle(self.port, &[self.name.clone()].into(), &sources.chain([self.name.clone()]).collect()).await?;
-        match confirmed(&first, self.read(servers, &scope, question).await?) {
+        match confirmed(&first, self.reads.mismatches(&scope, question).await.map_err(failed)?) {
             (certain, unsure) if unsure.is_empty() => Ok(certain),
             _ => Err(outdated(format!("{} was written to while it was compared", shown(self.name)))),
         }
-    }
-
-    async fn read(
-        &self,
-        servers: &[Server],
-        scope: &Scope,
-        question: &Question,
-    ) -> Result<Vec<Mismatches>, Finding> {
-        let read = |server: ServerUuid, scope: Scope| async move {
-            self.port.mismatches(&server, &scope, question).await
-        };
-        self.in_slices(servers, scope, read).await
     }
 
     fn refusal(&self, found: &[Mismatches]) -> Finding {

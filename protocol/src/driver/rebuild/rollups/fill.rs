@@ -1,25 +1,20 @@
 //! Finds the box of one rollup, and fills its candidate: inside the box from the views, and around it from the stored rows (Z-3).
 
-use super::RollupPorts;
 use super::candidates::{refused, send};
 use super::plan::{accepted, refusal};
+use super::{Failed, Reads, RollupPorts};
 use crate::admission::partitions::{PARTITIONS_MAX, shown as listed};
 use crate::admission::rollups::{Job, cannot_follow};
 use crate::driver::intent::invariant;
 use crate::driver::rebuild::port::{Filling, RollupAsk, Statement};
 use crate::driver::rebuild::survey::SurveyedRollup;
-use crate::observation::rebuild::Server;
-use crate::rebuild::rollup::{Bound, Change, Scope, Slice};
+use crate::rebuild::rollup::{Bound, Change, Scope};
 use crate::sql::parse::TableName;
-use crate::sql::quoting::identifier;
 use crate::types::finding::Finding;
-use crate::types::identity::{Names, ServerUuid};
+use crate::types::identity::Names;
 use crate::types::risk::Risk;
-use crate::types::server_error::{MEMORY_LIMIT_EXCEEDED, OVERFLOW, QueryError};
-use futures_util::future::join_all;
+use crate::types::server_error::{OVERFLOW, QueryError};
 use std::collections::BTreeSet;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) struct Filler<'a, P> {
     pub(super) port: &'a P,
@@ -28,7 +23,7 @@ pub(super) struct Filler<'a, P> {
     pub(super) name: &'a TableName,
     pub(super) scope: Scope,
     pub(super) accepted: BTreeSet<Risk>,
-    slices: AtomicU64,
+    pub(super) reads: Reads<'a, P>,
 }
 
 impl<'a, P: RollupPorts> Filler<'a, P> {
@@ -40,15 +35,9 @@ impl<'a, P: RollupPorts> Filler<'a, P> {
         now_ms: u64,
     ) -> Self {
         let name = &surveyed.rollup.table().name;
-        let scope = Scope {
-            rollup: surveyed.rollup.clone(),
-            changes: changes.to_vec(),
-            bounds: Vec::new(),
-            cluster: None,
-            slice: Slice::WHOLE,
-            now_seconds: now_ms / 1_000,
-        };
-        Self { port, job, surveyed, name, scope, accepted: accepted(job, name), slices: AtomicU64::new(1) }
+        let scope = Scope { changes: changes.to_vec(), ..Scope::whole(surveyed.rollup.clone(), now_ms) };
+        let reads = Reads::new(port, &surveyed.copiers);
+        Self { port, job, surveyed, name, scope, accepted: accepted(job, name), reads }
     }
 
     /// Gives `None` if the rollup does not change.
@@ -58,7 +47,8 @@ impl<'a, P: RollupPorts> Filler<'a, P> {
         tell: &(impl Fn(&str) + Sync),
     ) -> Result<Option<Change>, Finding> {
         tell("finding the rows that change in");
-        if !self.find_the_box().await? {
+        let needs_a_box = !self.follows_whole_sources().await?;
+        if needs_a_box && !self.find_the_box().await? {
             return Ok(None);
         }
         let mut partitions = BTreeSet::new();
@@ -66,8 +56,10 @@ impl<'a, P: RollupPorts> Filler<'a, P> {
             partitions = self.ask(RollupAsk::StoredPartitions).await?;
             self.check_number(&partitions)?;
         }
-        tell("comparing the views with");
-        self.compare().await?;
+        if needs_a_box {
+            tell("comparing the views with");
+            self.compare().await?;
+        }
         let rollup = &self.scope.rollup;
         let has_ties = rollup.keeps_the_last_row()
             && rollup.question.tie.is_some()
@@ -80,7 +72,7 @@ impl<'a, P: RollupPorts> Filler<'a, P> {
         tell("computing");
         let candidate = names.beside(&names.candidate);
         for view in 0..self.surveyed.routes.len() {
-            for slice in self.scope.slices(self.slices.load(Relaxed)) {
+            for slice in self.reads.slices.of(&self.scope) {
                 self.insert(slice, &candidate, Filling::Results(view)).await?;
             }
         }
@@ -130,27 +122,27 @@ impl<'a, P: RollupPorts> Filler<'a, P> {
         ))
     }
 
+    /// Whether every source is replaced whole, and the rollup has exactly what its views give. A box would then keep no row, and
+    /// finding it would run the views twice more.
+    async fn follows_whole_sources(&self) -> Result<bool, Finding> {
+        let is_whole = |source: &TableName| {
+            let mut own = self.scope.changes.iter().filter(|change| change.table == *source);
+            own.any(|change| change.partitions.is_empty() && change.bounds.is_empty())
+        };
+        if !self.surveyed.routes.iter().all(|route| is_whole(&route.source)) {
+            return Ok(false);
+        }
+        let found = self.reads.mismatches(&self.scope, &self.scope.rollup.question).await;
+        Ok(found.map_err(|failed| self.failed(failed))?.is_empty())
+    }
+
     /// Says whether the views give any result for the old or the new rows.
     async fn find_the_box(&mut self) -> Result<bool, Finding> {
         let is_changed = |source: &TableName| self.scope.changes.iter().any(|change| change.table == *source);
         if !self.surveyed.routes.iter().any(|route| is_changed(&route.source)) {
             return Ok(false);
         }
-        let (elements, mut bounds) = (&self.scope.rollup.steady_elements, Vec::new());
-        if !elements.is_empty() {
-            let server = self.surveyed.copiers.first().ok_or_else(invariant)?;
-            let each = elements.iter().enumerate().map(|(at, element)| format!("{element} AS __our_key{at}"));
-            let table = format!("{}.{}", identifier(&self.name.database), identifier(&self.name.table));
-            let query = format!("SELECT {} FROM {table}", Vec::from_iter(each).join(", "));
-            let columns =
-                self.port.output(&server.uuid, &query).await.map_err(|error| self.failed(server, error))?;
-            bounds.extend(
-                elements
-                    .iter()
-                    .zip(columns)
-                    .filter_map(|(element, column)| Bound::of(element, &column.data_type)),
-            );
-        }
+        let bounds = self.reads.bounds(&self.scope.rollup).await.map_err(|failed| self.failed(failed))?;
         let answers = Vec::from_iter(self.ask(RollupAsk::Extremes(bounds.clone())).await?);
         self.scope.bounds = Bound::widened(bounds, &answers);
         Ok(!answers.is_empty())
@@ -158,36 +150,7 @@ impl<'a, P: RollupPorts> Filler<'a, P> {
 
     /// Asks one replica of each shard.
     pub(super) async fn ask(&self, ask: RollupAsk) -> Result<BTreeSet<String>, Finding> {
-        let ask = &ask;
-        let read =
-            |server: ServerUuid, scope: Scope| async move { self.port.rollup(&server, &scope, ask).await };
-        self.in_slices(&self.surveyed.copiers, &self.scope, read).await.map(BTreeSet::from_iter)
-    }
-
-    /// Runs a query on these servers, for one slice after the other. If one lacks memory, this and all later queries get smaller slices.
-    pub(super) async fn in_slices<T, F: Future<Output = Result<Vec<T>, QueryError>>>(
-        &self,
-        servers: &[Server],
-        scope: &Scope,
-        read: impl Fn(ServerUuid, Scope) -> F,
-    ) -> Result<Vec<T>, Finding> {
-        'again: loop {
-            let (count, mut all) = (self.slices.load(Relaxed), Vec::new());
-            for slice in scope.slices(count) {
-                let each =
-                    Vec::from_iter(servers.iter().map(|server| read(server.uuid.clone(), slice.clone())));
-                for (server, answer) in servers.iter().zip(join_all(each).await) {
-                    if let (Err(QueryError::Code(MEMORY_LIMIT_EXCEEDED)), Some(more)) =
-                        (&answer, scope.more_slices(count))
-                    {
-                        self.slices.store(more, Relaxed);
-                        continue 'again;
-                    }
-                    all.extend(answer.map_err(|error| self.failed(server, error))?);
-                }
-            }
-            return Ok(all);
-        }
+        self.reads.ask(&self.scope, &ask).await.map_err(|failed| self.failed(failed))
     }
 
     async fn insert(&self, scope: Scope, candidate: &TableName, rows: Filling) -> Result<(), Finding> {
@@ -198,7 +161,7 @@ impl<'a, P: RollupPorts> Filler<'a, P> {
         sent.map_err(|why| refusal(self.name, why))
     }
 
-    fn failed(&self, server: &Server, error: QueryError) -> Finding {
+    pub(super) fn failed(&self, (server, error): Failed<'_>) -> Finding {
         let overflow =
             self.scope.rollup.method.feeds().next().filter(|_| error == QueryError::Code(OVERFLOW));
         refusal(

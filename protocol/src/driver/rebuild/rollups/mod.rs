@@ -7,9 +7,11 @@ mod candidates;
 mod comparison;
 mod fill;
 mod plan;
+mod reads;
 
 pub use candidates::discard;
 pub use plan::preview;
+pub(super) use reads::{Failed, Reads};
 
 use super::pair::sync;
 use super::port::{RollupRows, Rows, Statements, Tables};

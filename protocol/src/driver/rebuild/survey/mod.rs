@@ -1,6 +1,7 @@
 //! Examines the tables, disks and writers of a rebuild, to decide how to copy the rows and to find every reason to refuse. It
 //! only reads, so the `plan` command runs it too (Y-1, Y-9).
 
+mod conversion;
 mod costs;
 mod definition;
 mod expiry;
@@ -52,7 +53,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use variants::{CopyChecks, Found};
 use writers::Writers;
 
-pub(super) use rollup::{SurveyedRollup, survey_rollup};
+pub(super) use conversion::survey_conversion;
+pub(super) use rollup::{SurveyedRollup, survey_old_views, survey_rollup};
 pub(super) use variants::check_copies;
 
 /// The record has an entry for each partition of each shard.
@@ -121,6 +123,8 @@ pub(super) struct Survey {
     /// The tables that hold back inserts on some server.
     pub(super) holding: BTreeSet<TableName>,
     pub(super) flow: Flow<StoredViews, StoredSharding>,
+    /// When a client last inserted into the target without passing a view, by the servers' clocks. It is 0 if none is logged.
+    pub(super) last_direct_insert_ms: u64,
     /// How many rows there are to copy.
     rows: u64,
 }
@@ -134,6 +138,25 @@ pub(super) struct Background {
 }
 
 impl Survey {
+    /// Has what the scene and the writers say, without a method.
+    fn of<P>(scene: &Scene<'_, P>, writers: &Writers<'_>) -> Self {
+        Self {
+            method: Method::default(),
+            feeders: Vec::new(),
+            has_buffer: writers.inflow.has_buffer(),
+            consumers: writers.inflow.consumers(),
+            refreshing: writers.refreshing.clone(),
+            workload: writers.workload.map(str::to_owned),
+            unpausable: None,
+            inlets: scene.inlets.clone(),
+            snapshot: TableSnapshot::default(),
+            holding: scene.activity.replicas.iter().flat_map(|replica| replica.holding.clone()).collect(),
+            flow: Flow::PLAIN,
+            last_direct_insert_ms: writers.last_direct_insert_ms(scene),
+            rows: 0,
+        }
+    }
+
     /// The writers without a query that have to be waited for once these tables are paused.
     pub(super) fn background(&self, is_paused: impl Fn(&TableName) -> bool) -> Background {
         let consumers = self.consumers.iter().filter(|(_, reached)| reached.iter().any(&is_paused));
@@ -202,9 +225,11 @@ pub(super) async fn survey(
     view.writers = writers.texts();
 
     let mut method = method?;
-    if request.definition.is_some() {
-        view.changes = definition::changes(request, first.tables)?;
-    }
+    view.changes =
+        if request.definition.is_some() { definition::changes(request, first.tables)? } else { Vec::new() };
+    let changed_views = scene.flow.origin.routes().iter().filter_map(|route| scene.change_of(&route.view));
+    view.changes
+        .extend(changed_views.map(|change| format!("the view {} gets a new query", change.view.table)));
     let of_distributed = or_refusal(definition::check_distributed(&scene), &mut refusals);
     let mut storage = storage?;
     *disks = Some(Disks { servers: storage.clone(), read_ms: begun_ms });
@@ -269,20 +294,17 @@ pub(super) async fn survey(
     let feeders = or_refusal(writers.inflow.feeders(&request.databases), &mut refusals);
     let unpausable = or_refusal(writers.check(&scene), &mut refusals);
     refuse(&Reader { port, method: &method, server: first.server }, refusals).await?;
-    Ok(Survey {
-        method,
-        feeders,
-        has_buffer: writers.inflow.has_buffer(),
-        consumers: writers.inflow.consumers(),
-        refreshing: writers.refreshing.clone(),
-        workload: writers.workload.map(str::to_owned),
-        unpausable,
-        inlets: scene.inlets,
-        snapshot: scene.snapshot,
-        holding: scene.activity.replicas.into_iter().flat_map(|it| it.holding).collect(),
-        flow,
-        rows: size.rows,
-    })
+    let of_scene = Survey::of(&scene, &writers);
+    Ok(Survey { method, feeders, unpausable, snapshot: scene.snapshot, flow, rows: size.rows, ..of_scene })
+}
+
+/// Whether a view is to get another query than it has. It fails if a query of the spec is not valid (Y-22).
+pub(super) async fn changes_a_query(port: &(impl Tables + Rows), request: &Request) -> Result<bool, Finding> {
+    if request.queries.is_empty() {
+        return Ok(false);
+    }
+    let scene = read_scene(port, request, &mut Vec::new()).await?;
+    Ok(scene.flow.origin.routes().iter().any(|route| scene.change_of(&route.view).is_some()))
 }
 
 fn or_refusal<T: Default>(result: Result<T, Finding>, refusals: &mut Vec<Finding>) -> T {
@@ -301,7 +323,7 @@ async fn refuse(reader: &Reader<'_, impl Tables + Rows>, mut refusals: Vec<Findi
     variants::all_at_once(refusals)
 }
 
-async fn read_scene<'a, P: Tables>(
+async fn read_scene<'a, P: Tables + Rows>(
     port: &'a P,
     request: &'a Request,
     refusals: &mut Vec<Finding>,
@@ -316,12 +338,17 @@ async fn read_scene<'a, P: Tables>(
         ..sources::request(names, &routes)
     };
     let snapshot = port.snapshot(&ask).await;
+    if !request.queries.is_empty() {
+        read_failures(&snapshot.failures).map_or(Ok(()), Err)?;
+        variants::all_at_once(refusals.clone())?;
+    }
     let origin = match &request.flow.origin {
         Origin::Target => Origin::Target,
         Origin::Copies => Origin::Copies,
         Origin::Views(kept) => Origin::Views(StoredViews {
             design: sources::design(&routes, &snapshot),
             source_uuids: snapshot.among(&ask.sources).iter().map(|(_, it)| it.uuid.clone()).collect(),
+            changes: variants::new_queries::changes(port, request, &routes, &snapshot).await?,
             routes,
             kept: kept.clone(),
             shardings: Vec::new(),

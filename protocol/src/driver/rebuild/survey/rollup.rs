@@ -1,5 +1,6 @@
 //! The survey of a rollup that follows a publication. It is that of a backfill from the table into itself, without the writers (Z-1).
 
+use super::scene::Scene;
 use super::{describe, read_scene, servers, variants};
 use crate::driver::intent::invariant;
 use crate::driver::rebuild::failure::hidden_rows;
@@ -12,6 +13,7 @@ use crate::rebuild::chunks::chunk::Size;
 use crate::rebuild::chunks::memory::Writing;
 use crate::rebuild::chunks::threads;
 use crate::rebuild::method::Method;
+use crate::rebuild::method::history::Difference;
 use crate::rebuild::rollup::Rollup;
 use crate::record::rebuild::Route;
 use crate::sql::engine::EngineName;
@@ -19,6 +21,8 @@ use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::identity::Names;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 use strum::VariantArray;
@@ -40,7 +44,7 @@ pub(in crate::driver::rebuild) async fn survey_rollup(
     let refused = |why: &str| Rule::Y12.blocks(ErrorCode::TargetInvalid, why);
     let mut refusals = Vec::new();
     let scene = read_scene(port, request, &mut refusals).await?;
-    let (pairs, routes) = (scene.pairs()?, scene.flow.origin.routes().to_vec());
+    let (pairs, routes) = (scene.pairs()?, scene.flow.origin.routes());
     let first = pairs.first().ok_or_else(invariant)?;
     if !first.tables.old.engine.is_merge_tree() {
         return Err(refused(&format!(
@@ -60,11 +64,46 @@ pub(in crate::driver::rebuild) async fn survey_rollup(
             format!("waiting for the rebuild or publication that is changing {}", request.names.target);
         return Err(Rule::Z2.waits(ErrorCode::AuthorityConflict, message));
     }
-    let lookups = variants::lookups(&scene).await?;
-    let described = describe(&scene, &lookups).await?;
+    surveyed(&scene, refusals).await
+}
+
+/// The target of a backfill with the views that it has now. No risk of those counts, because only their results are compared (Y-22).
+pub(in crate::driver::rebuild) async fn survey_old_views(
+    port: &(impl Tables + Rows),
+    request: &Request,
+) -> Result<SurveyedRollup, Finding> {
+    let risks = [
+        Risk::LostHistory,
+        Risk::RecomputedValues,
+        Risk::StaleViews,
+        Risk::OtherBatches,
+        Risk::Deduplication,
+    ];
+    let request = Request {
+        names: Names { candidate: request.names.target.clone(), ..request.names.clone() },
+        queries: Vec::new(),
+        dropped_columns: Vec::new(),
+        accepted: risks.into(),
+        ..request.clone()
+    };
+    let mut refusals = Vec::new();
+    let scene = read_scene(port, &request, &mut refusals).await?;
+    let mut old = surveyed(&scene, refusals).await?;
+    old.rollup.method.look_for(Difference::Expiring);
+    Ok(old)
+}
+
+async fn surveyed(
+    scene: &Scene<'_, impl Tables + Rows>,
+    mut refusals: Vec<Finding>,
+) -> Result<SurveyedRollup, Finding> {
+    let (port, request) = (scene.port, scene.request);
+    let (pairs, routes) = (scene.pairs()?, scene.flow.origin.routes().to_vec());
+    let first = pairs.first().ok_or_else(invariant)?;
+    let lookups = variants::lookups(scene).await?;
+    let described = describe(scene, &lookups).await?;
     let mut method = Method::of(first.tables, &described.structures, request.terms())?;
-    variants::add_views(&scene, |_| BTreeSet::new(), &lookups, &described, &mut method, &mut refusals)
-        .await?;
+    variants::add_views(scene, |_| BTreeSet::new(), &lookups, &described, &mut method, &mut refusals).await?;
     let sources = routes.iter().filter_map(|route| first.server.named(&route.source));
     let size = Size::of(sources.flat_map(|source| &source.parts.list));
     let (threads, _) = threads::choose(None, &described.allowances, size.bytes);

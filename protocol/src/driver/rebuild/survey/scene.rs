@@ -7,10 +7,10 @@ use crate::driver::rebuild::copier::replicas;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::Tables;
 use crate::driver::rebuild::request::Request;
-use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::observation::rebuild::TableSnapshot;
 use crate::observation::unread::read_failures;
 use crate::rebuild::method::sharding::Sharding;
-use crate::record::rebuild::{Flow, StoredViews};
+use crate::record::rebuild::{Flow, QueryChange, StoredViews};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
@@ -31,6 +31,10 @@ impl<P> Scene<'_, P> {
     pub(super) fn pairs(&self) -> Result<Vec<Pair<'_>>, Finding> {
         Pair::all(&self.request.names, &self.snapshot)
     }
+
+    pub(super) fn change_of(&self, view: &TableName) -> Option<&QueryChange> {
+        self.flow.origin.views()?.changes.iter().find(|change| change.view == *view)
+    }
 }
 
 impl<P: Tables> Scene<'_, P> {
@@ -50,7 +54,11 @@ impl<P: Tables> Scene<'_, P> {
         };
         let layouts = self.port.catalog().layouts(&ask).await;
         read_failures(&layouts.failures).map_or(Ok(()), Err)?;
-        Sharding::of(distributed, &SnapshotRequest::of(names).target, &inventory, &layouts).map_err(refused)
+        let over = |table: &TableName| Sharding::of(distributed, table, &inventory, &layouts);
+        // The Distributed table of a view that has just got the target still names that view.
+        let over_the_view =
+            |why: String| self.request.inner_view.iter().find_map(|view| over(view).ok()).ok_or(why);
+        over(&names.target_name()).or_else(over_the_view).map_err(refused)
     }
 
     pub(super) fn digest_of(&self, sharding: &Sharding) -> Result<Digest, Finding> {

@@ -70,9 +70,10 @@ impl<'a> Writers<'a> {
         let mut doubts = BTreeSet::new();
         if let Some(mapping) = mapping {
             let all = all.as_deref().unwrap_or_default();
-            on_tables.extend(inflow.on_forwarders(all, mapping));
+            on_tables.extend(inflow.on_forwarders(all, mapping, |table| scene.change_of(table).is_some()));
             on_clients.extend(inflow.on_columns(all, mapping, recent_ms));
-            on_clients.extend(on_unseen_clients(mapping));
+            // The rows of such a client would be more than the present views give, which is compared (Y-22).
+            on_clients.extend(on_unseen_clients(mapping).filter(|_| scene.request.queries.is_empty()));
             doubts = inflow.doubts(all, mapping);
         }
         let refreshing = refreshable_views(scene, &mut on_tables).await?;
@@ -109,12 +110,24 @@ impl<'a> Writers<'a> {
 
     /// The time zones of the inserts that fire this view.
     pub(super) fn zones_of(&self, view: &TableName, inlets: &Inlets) -> BTreeSet<String> {
-        let fires_it = |writer: &&Writer| {
-            inlets
-                .entered_by(&writer.query)
-                .is_some_and(|into| inlets.reached_from(into, |_| false).contains(view))
+        let firing = self.logged.iter().flatten().filter(|writer| fires(writer, view, inlets));
+        firing.map(|writer| writer.zone.clone()).collect()
+    }
+
+    /// Their users. The server's own inserts have none.
+    pub(super) fn users_of(&self, view: &TableName, inlets: &Inlets) -> BTreeSet<String> {
+        let firing = self.logged.iter().flatten().filter(|writer| fires(writer, view, inlets));
+        firing.map(|writer| writer.query.user.clone()).filter(|user| !user.is_empty()).collect()
+    }
+
+    pub(super) fn last_direct_insert_ms<P>(&self, Scene { flow, inlets, .. }: &Scene<'_, P>) -> u64 {
+        let routes = flow.origin.routes();
+        let is_direct = |writer: &&Writer| {
+            // The results that a view sends through a Distributed table arrive as inserts into the target.
+            routes.iter().all(|route| route.through.is_none() && !fires(writer, &route.view, inlets))
+                && inlets.entered_by(&writer.query).is_some()
         };
-        self.logged.iter().flatten().filter(fires_it).map(|writer| writer.zone.clone()).collect()
+        self.logged.iter().flatten().filter(is_direct).map(|writer| writer.seen.last_ms).max().unwrap_or(0)
     }
 
     /// It fails if the copy must not run, and gives what only stands against a pause.
@@ -129,6 +142,10 @@ impl<'a> Writers<'a> {
             .or(unpausable.clone().filter(|_| !request.manual));
         against.map_or(Ok(unpausable), Err)
     }
+}
+
+fn fires(writer: &Writer, view: &TableName, inlets: &Inlets) -> bool {
+    inlets.entered_by(&writer.query).is_some_and(|into| inlets.reached_from(into, |_| false).contains(view))
 }
 
 /// Adds an effect for each refreshable view, and gives those that leave time for a pause.

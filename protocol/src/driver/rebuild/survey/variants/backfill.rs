@@ -184,6 +184,7 @@ async fn read_view<'a>(
 ) -> Result<View<'a>, Finding> {
     let pairs = scene.pairs()?;
     let (text, source) = everywhere(route, &pairs)?;
+    let text = scene.change_of(&route.view).map_or(text, |change| &change.new);
     let Pair { server, tables } = pairs[0];
     check_text(route, text, &tables.old.name)?;
     let output =
@@ -234,7 +235,8 @@ pub(in crate::driver::rebuild::survey) async fn lookups(
     let mut found = BTreeSet::new();
     let joined_by = |reader: &Table| {
         let source = scene.flow.origin.routes().iter().find(|it| it.view == reader.name).map(|it| &it.source);
-        query::tables(&reader.create_query).into_iter().filter(move |it| Some(it) != source)
+        let new = scene.change_of(&reader.name).map(|change| query::tables(&change.new)).unwrap_or_default();
+        (&query::tables(&reader.create_query) | &new).into_iter().filter(move |it| Some(it) != source)
     };
     loop {
         let named = readers.iter().flat_map(joined_by);

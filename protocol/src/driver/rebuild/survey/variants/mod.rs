@@ -1,8 +1,9 @@
 //! The part of a survey that depends on where the rows come from and where they go. This file chooses by those two values, and each
-//! other file belongs to one variant, and `neighbours` to a rebalance.
+//! other file belongs to one variant, `neighbours` to a rebalance, and `new_queries` to a backfill.
 
 mod backfill;
 mod neighbours;
+pub(super) mod new_queries;
 mod rebalance;
 mod replicate;
 
@@ -43,6 +44,7 @@ pub(super) async fn extend(
         Origin::Views(views) => {
             let zones = |view: &TableName| writers.zones_of(view, &scene.inlets);
             let shardings = add_views(scene, zones, lookups, described, method, refusals).await?;
+            refusals.extend(new_queries::check(scene, writers, (lookups, described), method).await.err());
             Origin::Views(StoredViews { shardings, ..views.clone() })
         }
         Origin::Copies if replicate::extend(scene, storage, method).await? => Origin::Copies,

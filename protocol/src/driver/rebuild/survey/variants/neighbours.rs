@@ -128,7 +128,7 @@ fn movable(
     let structure =
         |name: &TableName| structures.get(name).ok_or("this namespace has no access to its database");
     if table.engine.is_materialized_view() {
-        return Err("it is a view without TO; the command backfill prints how to give it a table".into());
+        return Err("it is a view without TO; give it a table with --to-table".into());
     }
     let own = structure(&table.name)?;
     let terms = Terms { dropped: &[], expressions: &BTreeMap::new(), deduplicates: false, runs_views: false };

@@ -209,7 +209,7 @@ pub(in crate::driver::rebuild) async fn check_copies(
     let tables = snapshot.among(std::slice::from_ref(&target));
     tables.iter().try_for_each(|(_, it)| check_not_refreshable(it))?;
     // `check_request` says which table to name instead of a view or a Distributed table.
-    if tables.iter().any(|(_, it)| it.name_instead(&names.cluster).is_some()) {
+    if tables.iter().any(|(_, it)| it.name_instead().is_some()) {
         return Ok(());
     }
     let answer = port.catalog().replicas(&admission_ask(names)).await;
