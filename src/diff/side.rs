@@ -17,8 +17,9 @@ use std::rc::Rc;
 const COUNTS_MAX: usize = 3;
 const IS_NO_PATCH: &str = "NOT startsWith(partition_id, 'patch-')";
 const SPILLING: &str = "max_bytes_before_external_group_by = 268435456";
-/// An empty insert runs no view, and merges never combine the rows of two partitions.
-const RUNNING_VIEWS: &str = "empty_result_for_aggregation_by_empty_set = 1, do_not_merge_across_partitions_select_final = 1, allow_custom_error_code_in_throwif = 1";
+/// An empty insert runs no view, and merges never combine the rows of two partitions. Aggregate states are slow to spill.
+const RUNNING_VIEWS: &str = "empty_result_for_aggregation_by_empty_set = 1, do_not_merge_across_partitions_select_final = 1, \
+    allow_custom_error_code_in_throwif = 1, max_bytes_before_external_group_by = 1073741824";
 const WORD_BYTES: usize = 8;
 
 #[derive(Clone)]
@@ -263,7 +264,7 @@ impl Side<'_> {
         query: &str,
         reads_all_shards: bool,
     ) -> Result<Vec<T>> {
-        let settings = format!("{}, {RUNNING_VIEWS}, {SPILLING}", self.cluster.settings);
+        let settings = format!("{}, {RUNNING_VIEWS}", self.cluster.settings);
         let mut sql = format!("{query} SETTINGS {settings}");
         let is_remote = self.is_routed && !reads_all_shards && self.servers.iter().any(|it| !it.is_own);
         if let Some(cluster) = self.cluster.name.as_ref().filter(|_| is_remote) {

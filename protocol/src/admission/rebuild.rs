@@ -8,6 +8,7 @@ use crate::observation::unread::read_failures;
 use crate::record::rebuild::{Rebuild, Rebuilt, Stage};
 use crate::record::{Extension, Owner};
 use crate::sql::marks::Mark;
+use crate::sql::parse::TableName;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -70,6 +71,11 @@ impl Terms {
 impl Gate {
     fn stage(&self) -> Option<Stage> {
         self.record.as_ref().filter(|it| it.ending.is_none()).map(|it| it.stage)
+    }
+
+    /// The views that get another query at the switch (Y-22).
+    pub(crate) fn changed_views(&self) -> impl Iterator<Item = TableName> {
+        self.record.iter().flat_map(|it| it.query_changes()).map(|change| change.view.clone())
     }
 
     pub(crate) fn ended(&self) -> Option<Finding> {

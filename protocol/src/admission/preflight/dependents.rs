@@ -54,6 +54,8 @@ pub(super) struct Effects {
     pub(super) is_rollback: bool,
     /// N-10: the candidate has the rows of the target, as that of a rebuild does.
     pub(super) keeps_the_rows: bool,
+    /// Y-22: these views get a query that fits the candidate, before any insert reaches it.
+    pub(super) changed_views: BTreeSet<TableName>,
     pub(super) accepts_stale_views: bool,
     /// Z-1: there is a user that can compute rollups.
     pub(super) rollups_follow: bool,
@@ -330,6 +332,7 @@ fn of_definition(
             });
         }
         if usage.writes(&table) || (reads && definition.engine.is_buffer()) {
+            let swap = swap.filter(|_| !effects.changed_views.contains(&definition.name));
             found.push(match swap.and_then(|swap| swap.against_writer(usage)) {
                 _ if refresh().is_some_and(|it| !it.appends) => {
                     (format!("overwrites {name} at each refresh"), Bar::Broken(Rule::B9, STOP_REFRESH))

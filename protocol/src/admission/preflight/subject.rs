@@ -10,6 +10,7 @@ use super::{
 };
 use crate::admission::convergence::{allows_empty_shards, empty_shards};
 use crate::admission::layout::{Layout, Side};
+use crate::admission::rebuild::Gate;
 use crate::admission::{Admitted, Terms, inventory};
 use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
@@ -128,6 +129,7 @@ impl Subject {
             is_rollback: self.is_rollback,
             keeps_old_rows: self.replaces && terms.retention.seconds.is_some() && !self.is_rollback,
             keeps_the_rows: self.is_rebuild,
+            changed_views: terms.rebuild.iter().flat_map(Gate::changed_views).collect(),
             accepts_stale_views: terms.accepts_stale_views,
             rollups_follow: !terms.rollups.databases.is_empty(),
             partitions: terms.partitions.list.clone(),

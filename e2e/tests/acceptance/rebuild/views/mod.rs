@@ -170,6 +170,15 @@ async fn without_to(s: &mut Stage, security: &str) -> Result<()> {
     fill(s).await
 }
 
+async fn distributed(s: &Stage, name: &str, over: &str, key: &str) -> Result<()> {
+    s.create(
+        "TABLE",
+        name,
+        &format!("AS {{db}}.{over} ENGINE = Distributed('main', '{{db}}', '{over}', {key})"),
+    )
+    .await
+}
+
 /// A direct and an asynchronous writer on each server. They do not repeat an insert that a server has broken off.
 async fn writers(s: &Stage, table: &str, pace_ms: u64) -> Result<Writers> {
     const WAYS: [&[(&str, &str)]; 2] = [&[], &[("async_insert", "1"), ("wait_for_async_insert", "1")]];

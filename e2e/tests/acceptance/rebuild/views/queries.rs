@@ -1,6 +1,6 @@
 //! What a backfill with a new query refuses, asks for, and can take back.
 
-use super::{FILTERED, PLAIN, WITH_COHORT, apply, delete, ends, fill, source, with_to, writers};
+use super::{FILTERED, PLAIN, WITH_COHORT, apply, delete, distributed, ends, fill, source, with_to, writers};
 use crate::commands::cli::{run, text};
 use crate::rebuild::bed::LONG;
 use crate::rebuild::on;
@@ -35,8 +35,7 @@ pub async fn and_back(s: &mut Stage) -> Result<()> {
     WITH_COHORT.is_live(s).await?;
 
     let table = format!("{}.daily", s.database);
-    let said =
-        text(&run(s.env.control_plane.kubeconfig(), &["rollback", &table, "-n", SPACE, "--yes"], "").await?);
+    let said = text(&run(s.env.control_plane.kubeconfig(), &["rollback", &table, "-n", SPACE], "").await?);
     expect(&said, &(said.contains("no pause") && said.contains("--undo")), &true)?;
     let listed = s.env.control_plane.kubectl(["get", "tablerebuilds", "-n", SPACE, "-o", "json"]).await?;
     let listed: serde_json::Value = serde_json::from_str(&listed).unwrap();
@@ -76,7 +75,7 @@ pub async fn refusals(s: &mut Stage) -> Result<()> {
         |results: &str, rest: &str| format!("SELECT toDate(at) AS day, {results} FROM {rest} GROUP BY day");
     let hits = "count() AS hits";
     for (query, words) in [
-        ("SELECT day, FROM WHERE".to_owned(), "daily_view: ClickHouse cannot parse"),
+        ("SELECT sum(id FROM events".to_owned(), "daily_view: ClickHouse cannot parse"),
         (format!("{}; DROP TABLE events", FILTERED.select()), "cannot parse"),
         (format!("{} FORMAT CSV", FILTERED.select()), "the new query fails"),
         (format!("ALTER TABLE daily_view MODIFY QUERY {}", FILTERED.select()), "must be one SELECT"),
@@ -207,8 +206,8 @@ pub async fn through_distributed(s: &mut Stage) -> Result<()> {
     source(s).await?;
     s.grant_besides("--rebalance").await?;
     s.merge_tree("daily", PLAIN.columns, PLAIN.engine, PLAIN.keys).await?;
-    s.env.cluster.create_distributed(&s.database, "daily_all", "daily", "toUInt16(day)").await?;
-    s.env.cluster.create_distributed(&s.database, "events_all", "events", "id").await?;
+    distributed(s, "daily_all", "daily", "toUInt16(day)").await?;
+    distributed(s, "events_all", "events", "id").await?;
     s.create(
         "MATERIALIZED VIEW",
         "daily_view",

@@ -1,6 +1,6 @@
 //! How a view without TO gets a table of its own, and what refuses that.
 
-use super::{PLAIN, apply, delete, ends, source, without_to, writers};
+use super::{PLAIN, apply, delete, distributed, ends, source, without_to, writers};
 use crate::rebuild::bed::{LONG, USER};
 use crate::rebuild::on;
 use crate::stage::{Stage, expect};
@@ -37,7 +37,7 @@ pub async fn with_history(s: &mut Stage) -> Result<()> {
     s.rebuild_command(&[&CONVERT[..], &["--if-changed"]].concat(), 0, &["Nothing was copied"]).await?;
     let instead = format!("table {db}.daily instead");
     s.rebuild_command(&["backfill", "daily_view"], 1, &[&instead]).await?;
-    s.env.cluster.create_distributed(db, "daily_all", "daily", "rand()").await?;
+    distributed(s, "daily_all", "daily", "rand()").await?;
     s.rebuild_command(&["backfill", "daily_all", "--dry-run"], 0, &[]).await?;
 
     running.all_get_in().await?;
@@ -169,7 +169,7 @@ pub async fn late_delete(s: &mut Stage) -> Result<()> {
 pub async fn rebalanced(s: &mut Stage) -> Result<()> {
     without_to(s, "").await?;
     s.grant_besides("--rebalance").await?;
-    s.env.cluster.create_distributed(&s.database, "daily_all", "daily_view", "toUInt16(day)").await?;
+    distributed(s, "daily_all", "daily_view", "toUInt16(day)").await?;
     let days = "SELECT day, sum(hits) FROM {db}.daily_all GROUP BY day ORDER BY day";
     let before = s.on_first(days).await?;
     s.rebuild_command(
