@@ -83,10 +83,14 @@ const PAGES: &[Page] = &[
     },
     Page {
         command: "rebalance",
-        usual: "accept cancel dry-run yes namespace url",
+        usual: "accept cancel dry-run skip yes namespace url",
         examples: &[
             (
-                "Move rows to a new shard, or follow the rebalance that is running",
+                "Show what has to move after the shards or their weights have changed",
+                "shop -n shop --dry-run",
+            ),
+            (
+                "Move the rows of one table, or follow the rebalance that is running",
                 "shop.events -n shop --accept MixedReads",
             ),
             ("End the rebalance that is running", "shop.events -n shop --cancel"),

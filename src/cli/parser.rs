@@ -55,7 +55,7 @@ pub(super) enum Command {
     /// Fill a table anew from the materialized views that write to it, while clients insert.
     #[command(after_help = Task::Backfill.exit_codes())]
     Backfill(Box<rebuild::Backfill>),
-    /// Move each row of a table to the shard that its Distributed table selects, while clients insert.
+    /// Move each row of a table, or of a database's tables, to the shard that its Distributed table selects, while clients insert.
     #[command(after_help = Task::Rebalance.exit_codes())]
     Rebalance(Box<rebuild::Rebalance>),
     /// Turn the plain copies of a table, or of a database's tables, into one replicated table, while clients insert.

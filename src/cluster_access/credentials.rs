@@ -68,14 +68,15 @@ pub(crate) async fn user_as_caller(client: &Client, cluster: &PublicationCluster
     text(&secret, "username", "auth.secretRef")
 }
 
-/// The same with its password.
+/// The user and the password in a Secret that this field of the cluster names.
 pub(crate) async fn login_as_caller(
     client: &Client,
     cluster: &PublicationCluster,
+    secret: &str,
+    field: &str,
 ) -> Result<(String, String), Finding> {
     let namespace = cluster.namespace().unwrap_or_default();
-    let reader = Reader { client, namespace: &namespace, denied: CALLER_DENIED };
-    reader.login(&cluster.spec.auth.secret_ref.name, "auth.secretRef").await
+    Reader { client, namespace: &namespace, denied: CALLER_DENIED }.login(secret, field).await
 }
 
 /// The name of a `checkUser`, with the rights of whoever runs a command.
@@ -84,9 +85,7 @@ pub(crate) async fn check_user_as_caller(
     cluster: &PublicationCluster,
     secret: &str,
 ) -> Result<String, Finding> {
-    let namespace = cluster.namespace().unwrap_or_default();
-    let reader = Reader { client, namespace: &namespace, denied: CALLER_DENIED };
-    Ok(reader.login(secret, CHECK_USER).await?.0)
+    Ok(login_as_caller(client, cluster, secret, CHECK_USER).await?.0)
 }
 
 /// a connection as the user of this Secret, who must not be the operator's.

@@ -185,7 +185,13 @@ pub(crate) fn flow(spec: &TableRebuildSpec) -> Flow<BTreeSet<String>, TableName>
         }
         (None, Some(it)) => {
             let database = it.database.unwrap_or_else(|| spec.database.clone());
-            (Origin::Target, Destination::ByKey(TableName { database, table: it.distributed }))
+            (
+                Origin::Target,
+                Destination::ByKey(TableName {
+                    database,
+                    table: it.distributed.unwrap_or_else(|| spec.table().clone()),
+                }),
+            )
         }
         (None, None) if spec.replicate.is_some() => (Origin::Copies, Destination::SameShard),
         (None, None) => (Origin::Target, Destination::SameShard),

@@ -156,14 +156,3 @@ pub(crate) async fn locate(
     let names = found.iter().map(|table| local(table).unwrap_or_else(|| table.full_name()));
     Ok(names.map(|TableName { database, table }| (database, table)).collect())
 }
-
-/// Database and name of each Distributed table over this one.
-pub(crate) async fn distributed_over(
-    session: &Session,
-    database: &str,
-    table: &str,
-) -> Result<Vec<(String, String)>> {
-    let mut found = listed(session, "engine = 'Distributed'").await?;
-    found.retain(|it| it.destination().is_some_and(|to| to.database == database && to.table == table));
-    Ok(found.into_iter().map(|it| (it.database, it.name)).collect())
-}

@@ -12,6 +12,7 @@ type Macros = BTreeMap<String, String>;
 const MACRO_DEPTH_MAX: usize = 10;
 const UNREADABLE: &str = "its definition cannot be read; create the replica yourself";
 const REPLICA_MACRO: &str = "{replica}";
+const SHARD_MACRO: &str = "{shard}";
 
 /// What follows the name in the new replica's CREATE, and its name in Keeper. The error completes "the table cannot be added".
 pub(super) fn for_replica(
@@ -53,6 +54,12 @@ pub(super) fn for_shard(create: &str, from: &Macros, to: &Macros) -> Result<Stri
         }
         _ => Ok(body.to_owned()),
     }
+}
+
+/// Whether the replicas on all shards are meant to have the same rows, because only their names tell the shards apart.
+pub(super) fn spans_shards(create: &str) -> bool {
+    let named = copyable(create).ok().and_then(arguments);
+    named.is_some_and(|(path, replica)| !path.contains(SHARD_MACRO) && replica.contains(SHARD_MACRO))
 }
 
 fn copyable(create: &str) -> Result<&str, &'static str> {

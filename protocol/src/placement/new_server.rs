@@ -1,6 +1,6 @@
 //! the statements that give a server a table which others have. ClickHouse's replication then fills it.
 
-use super::definition::{for_replica, for_shard};
+use super::definition::{for_replica, for_shard, spans_shards};
 use super::{CopiesAnswer, CopiesAsk, Found, ReplicaCopies};
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
@@ -27,6 +27,18 @@ pub fn lacking<'a>(name: &TableName, answer: &'a CopiesAnswer) -> Vec<(&'a Repli
     answer.replicas.iter().filter(|its| !its.tables.contains_key(&name.table)).filter_map(remedy).collect()
 }
 
+/// The remedy for a server of a new shard that cannot be read yet. It holds only if the server's macro `shard` has a new value.
+pub fn for_new_shard(name: &TableName, answer: &CopiesAnswer) -> Result<Local, &'static str> {
+    let having = answer.replicas.iter().find_map(|its| Some((its, its.tables.get(&name.table)?)));
+    let (from, found) = having.ok_or("it has been dropped")?;
+    let mut to = ReplicaCopies::empty(from.server_uuid.clone(), Vec::new());
+    to.macros.clone_from(&from.macros);
+    to.macros.entry("shard".to_owned()).or_default().push_str("/new");
+    let (_, create) =
+        new_replica(name.clone(), (from, found), &to)?.pop().ok_or("its definition cannot be read")?;
+    Ok(create)
+}
+
 /// Creates a table with this name and the UUID of `found`. A replica that a former server has left in Keeper goes first.
 pub(super) fn new_replica(
     name: TableName,
@@ -40,7 +52,7 @@ pub(super) fn new_replica(
     if to.database_engine.as_deref().is_some_and(|engine| engine != "Atomic") {
         return Err("only an Atomic database takes a table for one server");
     }
-    let (body, own) = match from.shard() == to.shard() {
+    let (body, own) = match from.shard() == to.shard() || spans_shards(&found.definition) {
         true => for_replica(&found.definition, &from.macros, &to.macros)?,
         false => (for_shard(&found.definition, &from.macros, &to.macros)?, String::new()),
     };

@@ -260,9 +260,10 @@ impl TableRebuildSpec {
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Rebalance {
-    /// A Distributed table over the target, which every server has.
+    /// A Distributed table over the target, which every server has. A `Summing` or `Aggregating` table that has none with a sharding key moves by a hash of its sorting key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 200))]
-    pub distributed: String,
+    pub distributed: Option<String>,
     /// Its database. Defaults to that of the target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 200))]
@@ -291,7 +292,9 @@ pub(crate) enum Cutover {
 /// `ManyPartitions`: the new table has more partitions than an undo or another rebuild can copy.
 /// `RecomputedValues`: a backfill changes stored values to what the views give today, which also undoes corrections by hand.
 /// `StaleViews`: the materialized views that read the target do not see a backfill's rows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::VariantNames)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display, strum::VariantNames,
+)]
 pub(crate) enum RebuildRisk {
     LostInserts,
     RepeatedInserts,

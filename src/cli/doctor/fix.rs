@@ -1,29 +1,26 @@
-//! X-3: `doctor --print-fix`, the SQL that gives each server the user, databases, tables and views that it lacks. It runs nothing.
+//! X-3: `doctor --print-fix`, the SQL that gives each server the users, databases, tables and views that it lacks. It runs nothing.
 
-use super::views;
-use crate::api::PublicationCluster;
+use super::{users, views};
 use crate::cli::failure::Failure;
-use crate::cli::grants;
 use crate::cli::inspect::{At, Cluster};
-use crate::cli::password::create_user;
 use crate::clickhouse::catalog::survey::Surveyor;
 use crate::clickhouse::{Connection, ReplicaCatalog, records, sql};
-use crate::cluster_access::credentials::login_as_caller;
 use crate::presentation::text::wrapped;
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::unread::{read_failure, read_failures};
 use publication_protocol::placement::CopiesAsk;
-use publication_protocol::placement::new_server::lacking;
+use publication_protocol::placement::new_server::{for_new_shard, lacking};
 use publication_protocol::record::Record;
 use publication_protocol::sql::parse::TableName;
-use publication_protocol::sql::quoting::identifier;
+use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX, ServerUuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const WIDTH: usize = 110;
+const KINDS: [&str; 5] = ["DATABASE", "TABLE", "VIEW", "MATERIALIZED VIEW", "DICTIONARY"];
 
 /// Statements under the name of the server that must run them.
 #[derive(Default)]
@@ -37,12 +34,23 @@ impl Script {
         self.text += &wrapped("-- ", words, WIDTH);
     }
 
+    fn cannot_add(&mut self, table: &TableName, server: &str, why: &str) {
+        self.note(&format!("{} cannot be added on {server}: {why}.", sql::table(table)));
+    }
+
     fn add(&mut self, server: &str, statement: &str) {
         if self.server != server {
             server.clone_into(&mut self.server);
             self.note(&format!("On {server}:"));
         }
-        self.text += &format!("{statement};\n");
+        // A server that cannot be read may have the object already.
+        let repeatable = KINDS.iter().find_map(|kind| {
+            Some(format!(
+                "CREATE {kind} IF NOT EXISTS{}",
+                statement.strip_prefix("CREATE ")?.strip_prefix(kind)?
+            ))
+        });
+        self.text += &format!("{};\n", repeatable.as_deref().unwrap_or(statement));
     }
 }
 
@@ -59,22 +67,33 @@ pub(super) async fn script(at: &At) -> Result<String, Failure> {
 }
 
 async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -> Result<String, Finding> {
-    let (mut script, mut servers) = (Script::default(), Vec::new());
+    let (mut script, mut servers, mut unread) = (Script::default(), Vec::new(), Vec::new());
     for endpoint in connection.endpoints() {
         let label = endpoint.label();
-        match (Surveyor { connection, endpoint }).contents().await {
-            Ok((databases, tables)) => servers.push(Contents { label, databases, tables }),
+        let (databases, tables) = match (Surveyor { connection, endpoint }).contents().await {
             Err(ReadFailure::Credentials) => {
-                let (user, password) = login_as_caller(client, cluster).await?;
-                script.add(label, &create_user(&user, "", Some(&password)));
-                grants_of(connection, cluster, user).await.iter().for_each(|grant| script.add(label, grant));
+                unread.push(label);
+                Default::default()
             }
-            Err(failure) => return Err(read_failure(label, failure)),
-        }
+            read => read.map_err(|failure| read_failure(label, failure))?,
+        };
+        servers.push(Contents { label, databases, tables });
     }
-    if !script.text.is_empty() {
-        script.note("Then run this command again, to see which tables that server lacks.");
-        return Ok(script.text);
+    for (server, statement) in users::lacking(client, cluster, connection).await? {
+        script.add(&server, &statement);
+    }
+    if !unread.is_empty() {
+        let Some(taken) = shard_macros(connection, &unread).await? else {
+            script.note("Then run this command again, to see which tables that server lacks.");
+            return Ok(script.text);
+        };
+        // With the macro of another shard, its tables would become replicas of that shard's.
+        let guard = format!(
+            "SELECT throwIf(count() = 0, 'give this server a macro named shard that no other shard has') FROM system.macros \
+             WHERE macro = 'shard' AND substitution NOT IN ({})",
+            Vec::from_iter(taken.iter().map(|it| literal(it))).join(", ")
+        );
+        unread.iter().filter(|_| !taken.is_empty()).for_each(|server| script.add(server, &guard));
     }
     let is_published = |database: &str| {
         cluster.spec.access.iter().flat_map(|rule| &rule.databases).any(|pattern| pattern.matches(database))
@@ -94,7 +113,7 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
         is_published(&table.0) && is_atomic(&table.0) && servers.iter().any(|it| !it.tables.contains(table))
     });
     let missing = missing.cloned().map(|(database, table)| TableName { database, table });
-    add_tables(&mut script, connection, missing.collect()).await?;
+    add_tables(&mut script, connection, missing.collect(), &unread).await?;
     for (server, objects) in views::lacking(connection, cluster).await? {
         for object in objects {
             match views::objection(&object) {
@@ -107,23 +126,24 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
     }
     if script.text.is_empty() {
         script.note(
-            "Every server has the operator's user, and the same databases, tables, views and dictionaries.",
+            "Every server has the operator's users, and the same databases, tables, views and dictionaries.",
         );
     }
     Ok(script.text)
 }
 
-/// The user's grants on another server, which include those of optional features. A role may be missing on the new one.
-async fn grants_of(connection: &Connection, cluster: &PublicationCluster, user: String) -> Vec<String> {
-    for endpoint in connection.endpoints() {
-        let shown = (Surveyor { connection, endpoint }).grants(&user).await.unwrap_or_default();
-        if !shown.is_empty() && shown.iter().all(|grant| grant.contains(" ON ")) {
-            return shown;
-        }
+/// Gives the values of the macro `shard` on the other servers, if the `unread` ones are all on new shards. What a new replica of
+/// an old shard needs depends on its own name, and on what Keeper remembers of that.
+async fn shard_macros(connection: &Connection, unread: &[&str]) -> Result<Option<BTreeSet<String>>, Finding> {
+    let (mut members, mut shards, mut taken) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+    for endpoint in connection.endpoints().iter().filter(|it| !unread.contains(&it.label())) {
+        let (server, failed) =
+            (Surveyor { connection, endpoint }, |failure| read_failure(endpoint.label(), failure));
+        members = server.cluster().await.map_err(failed)?;
+        shards.extend(members.iter().filter(|it| it.is_local).map(|it| it.shard));
+        taken.extend(server.marks().await.map_err(failed)?.macros.remove("shard"));
     }
-    let following = grants::for_following(&user);
-    let usual = grants::report(String::new(), cluster, user).statements;
-    usual.into_iter().chain(following).map(|grant| grant.sql).collect()
+    Ok((members.iter().filter(|it| !shards.contains(&it.shard)).count() == unread.len()).then_some(taken))
 }
 
 /// Whether this is the target of one of these records, or a table beside it.
@@ -138,6 +158,7 @@ async fn add_tables(
     script: &mut Script,
     connection: &Arc<Connection>,
     missing: Vec<TableName>,
+    unread: &[&str],
 ) -> Result<(), Finding> {
     let placed = if missing.is_empty() { Vec::new() } else { records::placed(connection).await? };
     for name in missing.iter().filter(|name| !is_placed(&placed, name)) {
@@ -145,7 +166,8 @@ async fn add_tables(
         let target = name.table.split("__").next().unwrap_or_default().to_owned();
         let ask =
             CopiesAsk::beginning_with(connection.cluster(), &TableName { table: target, ..name.clone() });
-        let found = ReplicaCatalog::new(Arc::clone(connection)).copies(&ask).await;
+        let mut found = ReplicaCatalog::new(Arc::clone(connection)).copies(&ask).await;
+        found.failures.retain(|(server, _)| !unread.contains(&server.as_str()));
         read_failures(&found.failures).map_or(Ok(()), Err)?;
         let labels: BTreeMap<ServerUuid, String> =
             connection.servers().into_iter().map(|(label, server)| (server, label)).collect();
@@ -157,6 +179,12 @@ async fn add_tables(
         let mut targets =
             [CANDIDATE_INFIX, PARTITION_INFIX].into_iter().filter_map(|infix| name.table.split_once(infix));
         let is_candidate = targets.any(|(target, _)| !holders(target).is_empty());
+        for server in unread.iter().filter(|_| !is_candidate) {
+            match for_new_shard(name, &found) {
+                Ok(create) => script.add(server, sql::local::statement(&create).text()),
+                Err(why) => script.cannot_add(name, server, why),
+            }
+        }
         for (to, remedy) in lacking(name, &found) {
             // Replication fills a candidate within its shard. On a new shard it would look like a finished load.
             if is_candidate && holders(&name.table).iter().all(|its| its.shard() != to.shard()) {
@@ -176,13 +204,7 @@ async fn add_tables(
                 Ok(all) => all.iter().for_each(|(at, statement)| {
                     script.add(label(at), sql::local::statement(statement).text());
                 }),
-                Err(why) => {
-                    script.note(&format!(
-                        "{} cannot be added on {}: {why}.",
-                        sql::table(name),
-                        label(&to.server_uuid)
-                    ));
-                }
+                Err(why) => script.cannot_add(name, label(&to.server_uuid), why),
             }
         }
     }

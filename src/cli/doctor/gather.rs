@@ -123,6 +123,7 @@ async fn replicas(connection: &Arc<Connection>, object: &PublicationCluster, see
         seen.notes.extend(super::views::checks(connection, object).await);
         seen.notes.extend(super::marks::checks(connection, object).await);
         seen.notes.extend(super::copies::check(connection, object, &inventory).await);
+        seen.notes.extend(super::shards::checks(connection).await);
     }
     seen.notes.extend(settings::keeper_map(connection, seen).await);
     seen.notes.extend(settings::differences(connection, seen).await);

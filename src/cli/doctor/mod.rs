@@ -16,7 +16,9 @@ pub mod screen;
 pub mod selftest;
 mod servers;
 mod settings;
+pub(super) mod shards;
 mod tables;
+mod users;
 mod views;
 mod workload;
 
@@ -41,7 +43,7 @@ pub(crate) struct Args {
     /// Test compare-and-swap and EXCHANGE on scratch tables in the control database, then drop those tables.
     #[arg(long)]
     self_test: bool,
-    /// Print the SQL that gives each server the operator's user, and the databases, tables, views and dictionaries that it lacks. Runs nothing.
+    /// Print the SQL that gives each server the operator's users, and the databases, tables, views and dictionaries that it lacks. Runs nothing.
     #[arg(long, conflicts_with_all = ["self_test", "output"])]
     print_fix: bool,
 }

@@ -7,6 +7,7 @@ use crate::clickhouse::catalog::survey::Surveyor;
 use crate::clickhouse::{Connection, records};
 use crate::presentation::note::{Level, Note};
 use publication_protocol::admission::preflight::Definition;
+use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::unread::read_failure;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::{TableName, Token, tokenize};
@@ -56,8 +57,11 @@ pub(super) async fn lacking<'a>(
 ) -> Result<Vec<(&'a str, Vec<Definition>)>, Finding> {
     let (mut servers, mut all) = (Vec::new(), BTreeMap::new());
     for endpoint in connection.endpoints() {
-        let objects = (Surveyor { connection, endpoint }).objects().await;
-        let objects = objects.map_err(|failure| read_failure(endpoint.label(), failure))?;
+        let objects = match (Surveyor { connection, endpoint }).objects().await {
+            // A server without the operator's user counts as empty.
+            Err(ReadFailure::Credentials) => Vec::new(),
+            read => read.map_err(|failure| read_failure(endpoint.label(), failure))?,
+        };
         servers
             .push((endpoint.label(), BTreeSet::from_iter(objects.iter().map(|object| object.name.clone()))));
         all.extend(objects.into_iter().map(|object| (object.name.clone(), object)));
@@ -113,10 +117,11 @@ pub(super) fn objection(Definition { engine, create_query, .. }: &Definition) ->
         Some("ClickHouse hides a secret in its definition, so create it yourself")
     } else if Refreshable::of(create_query).is_some() {
         Some("it would be refreshed there too, so create it yourself if that is what you want")
-    } else if engine.is_materialized_view() && create_query.contains("ENGINE = Replicated") {
-        Some(
-            "it has no TO table, so create it yourself, with the UUIDs that it and its inner table have elsewhere",
-        )
+    } else if engine.is_materialized_view()
+        && create_query.contains("ENGINE = Replicated")
+        && !["{shard}", "{replica}"].iter().all(|name| create_query.contains(name))
+    {
+        Some("the engine of its inner table lacks the macros {shard} and {replica}, so create it yourself")
     } else {
         None
     }

@@ -45,7 +45,12 @@ pub(in crate::cli) struct Args {
     /// For a running backfill: more partitions that it keeps as they are, by their ids.
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = Text::new(), group = "pace", help_heading = CONTROL)]
     pub(super) keep_partitions: Vec<String>,
-    // Only the commands of these names set the next four.
+    /// A command for a whole database has shown the preview already.
+    #[arg(skip)]
+    pub(super) is_previewed: bool,
+    // Only `backfill`, `rebalance` and `replicate` set the rest.
+    #[arg(skip)]
+    pub(super) skip: Vec<String>,
     #[arg(skip)]
     pub(super) query: NewQuery,
     #[arg(skip)]
@@ -91,9 +96,15 @@ pub(in crate::cli) struct NewQuery {
 }
 
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("target", |arg| arg.value_name("DATABASE[.TABLE]").help(
+    "The table, or a database for all its tables. Write 'DATABASE.*' if a table has the same name. A Distributed table stands for its local table"
+)))]
 pub(in crate::cli) struct Rebalance {
     #[command(flatten)]
     common: Common,
+    /// For a database: a table that stays where it is. Repeat it, or separate tables with commas.
+    #[arg(long, value_name = "TABLE", value_delimiter = ',', value_parser = Text::new())]
+    skip: Vec<String>,
     #[command(flatten)]
     definition: Definition,
     /// The value of a column of the new table, as SQL over the old row, such as 'user_id=uid'. Repeatable.
@@ -242,8 +253,8 @@ impl From<Backfill> for Args {
 }
 
 impl From<Rebalance> for Args {
-    fn from(Rebalance { common, definition, set }: Rebalance) -> Self {
-        Self { definition, set, ..Self::without_change(common) }
+    fn from(Rebalance { common, skip, definition, set }: Rebalance) -> Self {
+        Self { definition, set, skip, ..Self::without_change(common) }
     }
 }
 
@@ -257,6 +268,8 @@ impl Args {
             filter: None,
             if_changed: false,
             keep_partitions: Vec::new(),
+            is_previewed: false,
+            skip: Vec::new(),
             query: NewQuery::default(),
             backfill: false,
             rebalance: false,

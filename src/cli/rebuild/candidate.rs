@@ -11,8 +11,9 @@ use crate::cli::printed::no_way_back;
 use crate::cli::submit::DRY_RUN;
 use crate::cli::target::{Table, Wanted, published, uuid};
 use crate::cluster_access::rebuild::redesign;
-use crate::loader::{Candidate, Route, Target, distributed_over};
+use crate::loader::{Candidate, Route, Target, distributed_tables, routings};
 use k8s_openapi::jiff::Timestamp;
+use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, Names};
 use serde_json::{Value, json};
@@ -114,7 +115,7 @@ async fn design(
     if !target.lacking().is_empty() {
         let lacking = target.lacking().join(", ");
         return Err(Stop::Refused(format!(
-            "{shown} is not on {lacking}, and a rebuild needs it on every replica"
+            "{shown} is not on {lacking}, and a rebuild needs it on every replica. `doctor --print-fix` prints what a new server lacks"
         )));
     }
     // With --if-changed, an earlier run may have dropped the columns, and may have failed after its switch.
@@ -137,28 +138,28 @@ fn check_dropped(subject: &Subject<'_>, target: &Target) -> Result<(), Stop> {
     })
 }
 
-/// Y-14: Finds the Distributed table that the command names, or else the only one over the target.
+/// Y-14: Finds the Distributed table that the command names, or else one with the target's only sharding key. If there is no key, the
+/// operator decides whether the table can move.
 pub(super) async fn distributed(subject: &Subject<'_>, session: &Session) -> Result<Rebalance, Stop> {
     let Subject { args, table, .. } = subject;
-    let over = distributed_over(session, &table.database, &table.target).await?.into_iter();
-    let all = Vec::from_iter(over.map(|(database, target)| Table { database, target, ..table.clone() }));
+    let target = TableName { database: table.database.clone(), table: table.target.clone() };
+    let in_cluster = |name: TableName| Table { database: name.database, target: name.table, ..table.clone() };
     let wanted = Wanted { name: &args.target, database: args.database.as_deref(), cluster: None };
-    let named = Vec::from_iter(all.iter().filter(|it| wanted.matches(it)).cloned());
-    match (named.as_slice(), all.as_slice()) {
-        ([only], _) | (_, [only]) => Ok(Rebalance {
-            distributed: only.target.clone(),
-            database: (only.database != table.database).then(|| only.database.clone()),
-        }),
-        (_, []) => Err(Stop::Refused(format!(
-            "no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
-            table.name()
-        ))),
-        _ => Err(Stop::Refused(format!(
-            "several Distributed tables are over {}. Name one of them instead: {}",
-            table.name(),
-            Vec::from_iter(all.iter().map(Table::name)).join(", ")
-        ))),
+    let listed = distributed_tables(session).await?;
+    let over = listed.iter().filter(|it| it.destination().as_ref() == Some(&target));
+    let mut found = Vec::from_iter(over.map(|it| in_cluster(it.full_name())).filter(|it| wanted.matches(it)));
+    if found.len() != 1 {
+        found = routings(&listed, &target).into_iter().map(|it| in_cluster(it.name)).collect();
     }
+    if found.len() > 1 {
+        return Err(Stop::Refused(format!(
+            "Distributed tables with different sharding keys are over {}. Name one of them instead: {}",
+            table.name(),
+            Vec::from_iter(found.iter().map(Table::name)).join(", ")
+        )));
+    }
+    let (database, distributed) = found.pop().map(|it| (it.database, it.target)).unzip();
+    Ok(Rebalance { distributed, database: database.filter(|it| *it != table.database) })
 }
 
 /// Y-10: the table that the live one has replaced in a rebuild.

@@ -33,7 +33,16 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// An operator writes the status every second of a pause.
 const SILENCE: Duration = Duration::from_secs(5);
 
-pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> Result<u8, Stop> {
+pub(super) async fn follow(subject: &Subject<'_>, object: TableRebuild) -> Result<u8, Stop> {
+    let (object, code) = await_end(subject, object).await?;
+    tell_object(subject, &object).map(|()| code)
+}
+
+/// Gives the object as it was last seen, and the exit code. It prints no document.
+pub(super) async fn await_end(
+    subject: &Subject<'_>,
+    mut object: TableRebuild,
+) -> Result<(TableRebuild, u8), Stop> {
     tokio::select! {
         biased;
         watched = watch(subject, &mut object) => watched?,
@@ -46,7 +55,7 @@ pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> R
     } else {
         note(&text);
     }
-    tell_object(subject, &object).map(|()| subject.kube.exit_code(status.outcome))
+    Ok((object, subject.kube.exit_code(status.outcome)))
 }
 
 /// The table has the definition already, so there is no object. That is a success only with `--if-changed`, and for `replicate`.

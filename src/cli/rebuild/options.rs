@@ -30,16 +30,22 @@ impl Args {
         Err(Stop::Refused("--keep-partitions is only for a backfill".to_owned()))
     }
 
-    /// Refuses the options that `replicate` takes only for one table.
+    /// Refuses the options that `replicate` and `rebalance` take only for one table.
     pub(super) fn check_for_database(&self) -> Result<(), Stop> {
         let of_clients = [RebuildRisk::LostInserts, RebuildRisk::RepeatedInserts, RebuildRisk::MixedReads];
-        let what = if !self.accept.iter().all(|it| of_clients.contains(it)) {
+        // After the weights have changed, updates reach other shards than their rows in every Replacing table alike.
+        let is_for_all = |risk: &RebuildRisk| {
+            of_clients.contains(risk) || (self.rebalance && *risk == RebuildRisk::Deduplication)
+        };
+        let what = if !self.accept.iter().all(is_for_all) {
             "a risk about rows is accepted"
         } else if self.needs_a_rebuild() || self.manual || self.no_wait {
             "a rebuild is controlled or left running"
         } else if self.to_table.is_some() {
             "a view gets a table"
-        } else if self.output != Format::Table || !self.checks.list()?.is_empty() {
+        } else if self.has_definition() || !self.set.is_empty() {
+            "the definition is changed"
+        } else if (self.replicate && self.output != Format::Table) || !self.checks.list()?.is_empty() {
             "--output and checks are given"
         } else {
             return Ok(());
@@ -57,14 +63,17 @@ impl Args {
         self.lift || self.abandon
     }
 
-    pub(super) fn has_change(&self) -> bool {
+    fn has_definition(&self) -> bool {
         let Definition { order_by, partition_by, engine, file, drop_column } = &self.definition;
-        let has_definition = order_by.is_some()
+        order_by.is_some()
             || partition_by.is_some()
             || engine.is_some()
             || file.is_some()
-            || !drop_column.is_empty();
-        has_definition
+            || !drop_column.is_empty()
+    }
+
+    pub(super) fn has_change(&self) -> bool {
+        self.has_definition()
             || self.has_query()
             || self.to_table.is_some()
             || self.undo

@@ -79,6 +79,13 @@ pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<O
     ask_and_resume(subject, &object).await
 }
 
+/// A command has created this rebuild for its preview, and nobody has changed it since.
+pub(super) fn is_unconfirmed(rebuild: &TableRebuild) -> bool {
+    let is_untouched =
+        rebuild.metadata.generation == Some(1) || rebuild.metadata.deletion_timestamp.is_some();
+    rebuild.spec.suspend && is_untouched && rebuild.annotations().contains_key(DEFINITION_ANNOTATION)
+}
+
 fn digest(definition: &RebuildDefinition) -> String {
     Canonical::new("rebuild-definition").text(&json!(definition).to_string()).digest().to_string()
 }
@@ -151,7 +158,7 @@ fn other_term(
 /// Whatever keeps the rebuild from running removes the object and the candidate.
 async fn ask_and_resume(subject: &Subject<'_>, object: &TableRebuild) -> Result<Option<TableRebuild>, Stop> {
     let (kube, command) = (&subject.kube, subject.command());
-    if let Some(Rebalance { distributed, .. }) = &object.spec.rebalance {
+    if let Some(Rebalance { distributed: Some(distributed), .. }) = &object.spec.rebalance {
         note(&format!("Each row of {} goes to the shard that {distributed} selects.", subject.table.name()));
     }
     let previewed = async {
@@ -163,7 +170,9 @@ async fn ask_and_resume(subject: &Subject<'_>, object: &TableRebuild) -> Result<
             candidate::show_changes(subject, &status.changes);
         }
         queries::show(subject, &object.spec).await;
-        note(&figures::preview(&object.spec, &status));
+        if !subject.args.is_previewed {
+            note(&figures::preview(&object.spec, &status));
+        }
         consent(subject).await.map(|()| Some(status))
     };
     match kube.unless_interrupted(previewed).await {

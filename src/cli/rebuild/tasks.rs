@@ -1,7 +1,7 @@
 //! `backfill`, `rebalance` and `replicate` are `rebuild` with one change implied.
 
 use super::subject::Subject;
-use super::{Args, EXIT_CODES, act, has_ended};
+use super::{Args, EXIT_CODES, act, database, has_ended};
 use crate::api::TableRebuildSpec;
 use crate::cli::exit;
 use crate::cli::failure::Stop;
@@ -40,10 +40,18 @@ impl Task {
     }
 
     pub(in crate::cli) fn main(self, args: Args) -> ExitCode {
-        if self == Self::Replicate && args.database.is_none() && !args.target.contains('.') {
-            return exit::run(super::database::replicate(args));
-        }
-        exit::run(self.run(args))
+        exit::run(async {
+            match self {
+                Self::Replicate if args.database.is_none() && !args.target.contains('.') => {
+                    database::replicate(args).await
+                }
+                Self::Rebalance if database::is_database(&args).await? => database::rebalance(args).await,
+                _ if !args.skip.is_empty() => {
+                    Err(Stop::Refused("--skip is only for a whole database".to_owned()))
+                }
+                _ => self.run(args).await,
+            }
+        })
     }
 
     /// Starts a rebuild of this kind, unless the command line means the one that the table has.

@@ -12,6 +12,7 @@ mod deletions;
 mod distribution;
 mod first_reads;
 pub(super) mod grants;
+pub(crate) mod holdings;
 pub(crate) mod leftovers;
 pub(crate) mod logs;
 mod lost_inserts;

@@ -2,6 +2,7 @@
 
 use super::{Inner, SERVER, joined, literal, literals, table};
 use publication_protocol::admission::distribution::{LayoutAsk, Scan};
+use std::fmt::Display;
 
 /// Reads only catalogs, in one statement.
 pub(in crate::clickhouse) fn layout(ask: &LayoutAsk) -> Inner {
@@ -28,10 +29,17 @@ pub(in crate::clickhouse) fn layout(ask: &LayoutAsk) -> Inner {
 
 /// The Distributed engine widens a key of up to 32 bits to UInt32 and a larger one to UInt64, and then divides. A negative
 /// key therefore has another remainder than `key % total` gives.
-pub(super) fn remainder(key: &str, total_weight: u64) -> String {
+fn remainder(key: &str, total_weight: u64) -> String {
     format!(
         "if(position(toTypeName({key}), 'Int64') > 0, toUInt64({key}), toUInt64(toUInt32({key}))) % {total_weight}"
     )
+}
+
+/// Whether the key selects the shard with this number. `weights` has the weight of each shard.
+pub(crate) fn belongs_to_shard(key: &str, weights: &[u64], shard: impl Display) -> String {
+    let remainder = remainder(key, weights.iter().sum());
+    let starts = format!("arrayCumSum({:?})", [&[0], weights].concat());
+    format!("({remainder} >= {starts}[{shard}] AND {remainder} < {starts}[{shard} + 1])")
 }
 
 pub(in crate::clickhouse) fn misplaced_rows(scan: &Scan) -> Inner {

@@ -23,6 +23,7 @@ pub(super) mod database;
 pub(super) mod deletions;
 mod distribution;
 mod entries;
+pub(super) mod holdings;
 mod inner;
 mod keeper_queue;
 pub(super) mod leftovers;
@@ -43,6 +44,7 @@ pub(super) mod survey;
 pub(super) mod workload;
 
 pub(super) use copies::copies;
+pub(crate) use distribution::belongs_to_shard;
 pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use keeper_queue::{queue_entries, queue_listing, queue_paths, queue_window};
 pub(super) use preflight::{

@@ -41,12 +41,15 @@ pub(crate) fn tables() -> Inner {
     ))
 }
 
-/// Every table, view and dictionary, with the CREATE of those that keep no rows of their own.
+/// Every table, view and dictionary, with the CREATE of those that keep no rows of their own. Only that of a view with a replicated
+/// inner table has the UUIDs, on which its Keeper path may depend.
 pub(crate) fn objects() -> Inner {
     Inner::new(format!(
         "SELECT {SERVER}, database, name, engine, shown AS create_table_query FROM (SELECT database, name, engine, \
-         if({}, create_table_query, '') AS shown \
-         FROM system.tables WHERE database IN (SELECT name FROM system.databases WHERE engine = 'Atomic' AND name != 'system'))",
+         multiIf(NOT {}, '', create_table_query LIKE '% ENGINE = Replicated%', create_table_query, \
+         replaceRegexpAll(create_table_query, concat(' UUID .', toString(uuid), '.( TO INNER UUID [^ ]+)?'), '')) AS shown \
+         FROM system.tables WHERE database IN (SELECT name FROM system.databases WHERE engine = 'Atomic' AND name != 'system') \
+         SETTINGS show_table_uuid_in_table_create_query_if_not_nil = 1)",
         has_engine(&[View, MaterializedView, Dictionary, Distributed, Null])
     ))
 }

@@ -16,6 +16,7 @@ use tokio::process::Command;
 use uuid::Uuid;
 
 pub const USER: &str = "rebuilder";
+const PLACE: [&str; 4] = ["-n", SPACE, "--cluster", "platform/analytics"];
 pub const ROWS: u64 = 20_000;
 pub const OLD: &str = "PARTITION BY toYYYYMM(at) ORDER BY id";
 pub const NEW: &str = "PARTITION BY user_id % 2 ORDER BY (user_id, at)";
@@ -97,21 +98,31 @@ impl Stage {
     /// The command is `rebuild`, unless the first word names another.
     pub async fn run_rebuild(&self, args: &[&str]) -> Result<Output> {
         let is_plain = !matches!(args, ["backfill" | "rebalance", ..]);
-        let server = self.env.cluster.member(0)?;
+        let mut command = self.command_with_login();
+        command
+            .args(is_plain.then_some("rebuild"))
+            .args(args)
+            .args(["--database", &self.database])
+            .args(PLACE);
+        command.output().await.context("rebuild")
+    }
+
+    /// `rebalance` of the whole present database.
+    pub fn database_command(&self, options: &[&str]) -> Command {
+        let mut command = self.command_with_login();
+        command.args(["rebalance", &self.database]).args(options).args(PLACE);
+        command
+    }
+
+    fn command_with_login(&self) -> Command {
+        let server = self.env.cluster.member(0).unwrap();
         let (user, password) = server.login();
-        let mut command = Command::new(paths::operator()?);
-        command.args(is_plain.then_some("rebuild")).args(args).args([
-            "--database",
-            &self.database,
-            "-n",
-            SPACE,
-            "--cluster",
-            "platform/analytics",
-        ]);
+        let mut command = Command::new(paths::operator().unwrap());
         command.env("KUBECONFIG", self.env.control_plane.kubeconfig());
         command.env("CLICKHOUSE_URL", format!("http://{}", server.http()));
         command.env("CLICKHOUSE_USER", user).env("CLICKHOUSE_PASSWORD", password);
-        command.stdin(Stdio::null()).output().await.context("rebuild")
+        command.stdin(Stdio::null()).kill_on_drop(true);
+        command
     }
 
     /// SQL on the first member, with `{db}` for the present database.

@@ -131,6 +131,11 @@ pub fn cluster_rights(to: &Grantee<'_>, on_cluster: bool, grants: &[Grant], repl
     blocking.into_iter().chain(warning).collect()
 }
 
+/// Whether the system tables show this user the tables of every database.
+pub fn sees_every_table(grants: &[Grant]) -> bool {
+    held(grants, Right::ShowTables, None)
+}
+
 fn refused(message: String) -> Finding {
     Rule::B4.blocks(ErrorCode::AccessDenied, message)
 }

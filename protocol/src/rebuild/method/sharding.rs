@@ -7,7 +7,7 @@ use crate::rebuild::table::expression::objection;
 use crate::rebuild::table::side::Structure;
 use crate::sql::distributed::Distributed;
 use crate::sql::parentheses::without_redundant;
-use crate::sql::parse::{TableName, Token, render};
+use crate::sql::parse::{TableName, Token, render, tokenize};
 use crate::sql::varying::Varying;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::ServerUuid;
@@ -101,11 +101,7 @@ impl Sharding {
             else {
                 continue;
             };
-            let its = Self { key: deterministic(&key), ..self.clone() };
-            let is_alike = its.key == self.key;
-            if is_alike || !all.sharded.contains_key(&local) {
-                all.sharded.insert(local.clone(), (forwarder.name.clone(), its));
-            }
+            let is_alike = deterministic(&key) == self.key;
             if inlets.is_end(&local) && !is_alike {
                 all.misrouting.insert(forwarder.name.clone());
             } else if !inlets.is_end(&local) && is_alike && self.key.is_some() {
@@ -120,8 +116,6 @@ impl Sharding {
 pub(crate) struct Neighbours {
     pub(crate) misrouting: BTreeSet<TableName>,
     pub(crate) alike: BTreeSet<TableName>,
-    /// Maps each local table to a Distributed table over it that has a sharding key, and to that table's sharding.
-    pub(crate) sharded: BTreeMap<TableName, (TableName, Sharding)>,
 }
 
 fn key_on(
@@ -130,11 +124,20 @@ fn key_on(
     target: &TableName,
     cluster: &str,
 ) -> Result<Option<String>, String> {
+    // The rows of a table without a sharding key go by a hash.
+    if name == target {
+        return Ok(None);
+    }
     let (_, create) = layout.tables.get(&name.table).ok_or("is missing")?;
     if layout.weights.len() == 1 {
         return Distributed::any_key_over(create, target, cluster, &layout.macros).map(|_| None);
     }
     Ok(deterministic(&Distributed::key_over(create, target, cluster, &layout.macros)?))
+}
+
+/// Whether this sharding key gives a row the same shard each time.
+pub fn is_deterministic(key: &str) -> bool {
+    tokenize(key).and_then(|key| deterministic(&key)).is_some()
 }
 
 /// Gives the sharding key as SQL, or `None` if it is random.
@@ -155,7 +158,7 @@ mod tests {
         let server = ServerUuid::parse("00000000-0000-0000-0000-000000000001").expect("a UUID");
         let sharding = Sharding {
             cluster: "main".into(),
-            key: deterministic(&crate::sql::lexer::tokenize("cityHash64(id)").expect("tokens")),
+            key: deterministic(&tokenize("cityHash64(id)").expect("tokens")),
             weights: vec![1, 2],
             shards: [(server.clone(), 1)].into(),
         };

@@ -8,5 +8,5 @@
 pub mod backfill;
 pub(crate) mod conversion;
 pub(crate) mod new_query;
-pub(crate) mod rebalance;
+pub mod rebalance;
 pub mod replicate;

@@ -21,6 +21,9 @@ use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+/// Says what the risk of that name is.
+pub const MIXED_READS: &str = "the shards switch at different moments, and a Distributed query in between counts moved rows twice or not at all";
+
 pub(crate) fn refused(distributed: &TableName, why: impl std::fmt::Display) -> Finding {
     let message = format!("rebalance.distributed: {}.{} {why}", distributed.database, distributed.table);
     Rule::Y14.blocks(ErrorCode::TargetInvalid, message)
@@ -37,6 +40,17 @@ pub(crate) fn server_without_a_view<'a>(
         let lacking = servers.iter().find(|server| !server.triggers.contains(trigger))?;
         Some((&lacking.server_uuid, &trigger.1))
     })
+}
+
+/// Without a Distributed table, only rows that readers add up may go to any shard. `keyed` has the Distributed tables over the target
+/// that have a sharding key.
+pub(crate) fn check_keyless(table: &Side, keyed: &BTreeSet<TableName>) -> Result<(), Finding> {
+    let why = match keyed.first() {
+        Some(other) => format!("{}.{} has a sharding key for the target; name it here", other.database, other.table),
+        None if matches!(table.family, Family::Summing | Family::Aggregating) => return Ok(()),
+        None => "no Distributed table with a sharding key is over the target, and only a Summing or Aggregating table can move without one; create it on every server".to_owned(),
+    };
+    Err(Rule::Y14.blocks(ErrorCode::TargetInvalid, format!("rebalance.distributed: {why}")))
 }
 
 /// Fails if an update could reach another shard than its row after the rebalance. `misrouting` has the Distributed tables over the

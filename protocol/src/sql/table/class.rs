@@ -74,6 +74,16 @@ impl EngineClass {
     /// The definition of such a table names the table to which it passes its rows.
     pub const FORWARDING: [Self; 5] = [Alias, Buffer, Distributed, MaterializedView, Proxy];
 
+    /// Such a table keeps rows on its server, or may do so.
+    pub const KEEPING_ROWS: [Self; 7] = [MergeTree, Log, Local, File, Join, Set, Unknown];
+
+    /// The names of the engines whose tables lose nothing with their server.
+    pub fn names_without_rows() -> impl Iterator<Item = &'static str> {
+        let classes =
+            ENGINES.iter().filter(|(class, _)| *class != Buffer && !Self::KEEPING_ROWS.contains(class));
+        classes.flat_map(|(_, names)| names.split_whitespace())
+    }
+
     /// Takes the name in `system.tables.engine`.
     pub fn of(engine: &str) -> Self {
         if engine.ends_with("MergeTree") {

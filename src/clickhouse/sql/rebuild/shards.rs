@@ -2,8 +2,7 @@
 
 use super::blocks::end_of_partition;
 use super::hashes::{new_hash, sharding_key};
-use crate::clickhouse::sql::distribution::remainder;
-use crate::clickhouse::sql::{literals, table};
+use crate::clickhouse::sql::{belongs_to_shard, literals, table};
 use publication_protocol::rebuild::chunks::chunk::ByShard;
 use publication_protocol::rebuild::chunks::sources::MOVING;
 use publication_protocol::rebuild::method::copies::Copies;
@@ -41,13 +40,12 @@ pub(super) fn watermark(method: &Method, copied: &ByShard) -> String {
 
 /// Whether the sharding key selects this shard for a row.
 pub(super) fn belongs_to(method: &Method, shard: impl Display) -> String {
-    let sharding = match &method.destination {
-        Destination::ByKey(sharding) => sharding,
-        Destination::SameShard => return "1".to_owned(),
-    };
-    let remainder = remainder(&sharding_key(method, sharding), sharding.total_weight());
-    let starts = format!("arrayCumSum({:?})", [&[0], sharding.weights.as_slice()].concat());
-    format!("({remainder} >= {starts}[{shard}] AND {remainder} < {starts}[{shard} + 1])")
+    match &method.destination {
+        Destination::ByKey(sharding) => {
+            belongs_to_shard(&sharding_key(method, sharding), &sharding.weights, shard)
+        }
+        Destination::SameShard => "1".to_owned(),
+    }
 }
 
 /// Of the rows with one key and version on all shards, those for which this is 1 count as inserted last.

@@ -1,6 +1,8 @@
 //! Y-14: after a rebalance, each replica must have what a fresh insert of all rows would give it.
 
+mod applications;
 mod contests;
+mod database;
 mod live;
 mod neighbours;
 mod refusals;
@@ -36,7 +38,20 @@ pub const CASES: &[Case] = &[
         Box::pin(matches_a_fresh_insert(s, &[0, 1], &[&[1, 1, 1], &[1, 4, 2], &[0, 1, 6]], &KEYS[..3]))
     })
     .long(),
-    case("rebalance_empties_a_shard", TWO_BY_ONE, |s| Box::pin(neighbours::empty_a_shard(s))),
+    case("rebalance_empties_a_shard", TWO_BY_ONE, |s| Box::pin(database::empty_a_shard(s))),
+    case("rebalance_keeps_a_shard_that_holds_anything", TWO_BY_ONE, |s| Box::pin(database::obstacles(s))),
+    case("rebalance_of_the_application_llm_tracing", TWO_BY_ONE, |s| {
+        Box::pin(applications::there_and_back(s, "llm_tracing"))
+    })
+    .long(),
+    case("rebalance_of_the_application_product_analytics", TWO_BY_ONE, |s| {
+        Box::pin(applications::there_and_back(s, "product_analytics"))
+    })
+    .long(),
+    case("rebalance_of_the_application_web_analytics", TWO_BY_ONE, |s| {
+        Box::pin(applications::there_and_back(s, "web_analytics"))
+    })
+    .long(),
     case("rebalance_needs_the_views_on_a_new_shard", TWO_BY_ONE, |s| Box::pin(views::new_shard(s))),
     case("rebalance_before_a_backfill", TWO_BY_ONE, |s| Box::pin(neighbours::backfill_of_moved_keys(s))),
     case("rebalance_of_one_key_on_several_shards", THREE_SHARDS, |s| {

@@ -1,6 +1,5 @@
 //! The tables beside a rebalanced one: its rollups, and those that it is joined with locally.
 
-use crate::commands::cli::text;
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 
@@ -14,7 +13,7 @@ const READS: [&str; 3] = [
 ];
 
 /// Samples with their labels and two rollups, as in SigNoz. The same series get rows under each of these weights.
-async fn metrics(s: &mut Stage, weights: [&[u32]; 2]) -> Result<()> {
+pub async fn metrics(s: &mut Stage, weights: [&[u32]; 2]) -> Result<()> {
     s.allow_rebalances().await?;
     for (table, columns, engine, keys, key) in [
         (
@@ -69,38 +68,8 @@ async fn metrics(s: &mut Stage, weights: [&[u32]; 2]) -> Result<()> {
     Ok(())
 }
 
-async fn answers(s: &Stage) -> Result<Vec<String>> {
+pub async fn answers(s: &Stage) -> Result<Vec<String>> {
     futures::future::try_join_all(READS.map(|it| s.on_first(it))).await
-}
-
-/// The rollups know a month that their source has lost. The test runs the commands that the first preview prints.
-// proves: Y-14
-pub async fn empty_a_shard(s: &mut Stage) -> Result<()> {
-    metrics(s, [&[1, 1], &[0, 1]]).await?;
-    s.env
-        .cluster
-        .sql_everywhere(&format!("ALTER TABLE {}.samples DROP PARTITION 202601", s.database))
-        .await?;
-    s.merge_tree("stray", "series UInt64", "", "ORDER BY series").await?;
-    s.create("MATERIALIZED VIEW", "stray_view", "TO {db}.stray AS SELECT series FROM {db}.daily").await?;
-    let before = answers(s).await?;
-    let first =
-        ["rebalance", "samples", "--accept", "MixedReads,RepeatedInserts", "--yes", "--max-pause", "60s"];
-    let said = text(&s.run_rebuild(&first).await?);
-    expect(&said, &said.contains("stray must follow, and would be refused: no Distributed table"), &true)?;
-    let start = format!(": rebalance {}.", s.database);
-    let commands = Vec::from_iter(
-        said.lines().filter_map(|line| Some(line.split_once(&start)?.1.trim_end_matches('.'))),
-    );
-    expect(&said, &commands.len(), &3)?;
-    for command in commands {
-        s.rebuild_command(&Vec::from_iter(["rebalance"].into_iter().chain(command.split(' '))), 0, &[])
-            .await?;
-    }
-    expect("the answers across the shards", &answers(s).await?, &before)?;
-    let left = "SELECT groupUniqArray(table) FROM system.parts WHERE database = '{db}' AND active AND rows > 0 AND position(table, '__') = 0";
-    expect("the tables with rows on the first shard", &s.on_first(left).await?.as_str(), &"[]")?;
-    s.weigh(&[]).await
 }
 
 // proves: Y-13

@@ -23,7 +23,7 @@ pub(super) struct Scene<'a, P> {
     pub(super) inlets: Inlets,
     /// It has the tables of `inlets` too.
     pub(super) snapshot: TableSnapshot,
-    /// A backfill has its views by now, and a rebalance only the name of its Distributed table.
+    /// A backfill has its views by now, and a rebalance only the name of its Distributed table, or else of its target.
     pub(super) flow: Flow<StoredViews, TableName>,
 }
 

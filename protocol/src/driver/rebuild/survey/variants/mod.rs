@@ -1,8 +1,7 @@
 //! The part of a survey that depends on where the rows come from and where they go. This file chooses by those two values, and each
-//! other file belongs to one variant, `neighbours` to a rebalance, and `new_queries` to a backfill.
+//! other file belongs to one variant, and `new_queries` to a backfill.
 
 mod backfill;
-mod neighbours;
 pub(super) mod new_queries;
 mod rebalance;
 mod replicate;

@@ -1,6 +1,5 @@
 //! Reads where the rows of a rebalance belong, and what refuses it (Y-14).
 
-use super::neighbours;
 use crate::driver::rebuild::failure;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{ChecksumOf, Description, Queries, Rows, Tables};
@@ -9,7 +8,9 @@ use crate::driver::rebuild::survey::scene::{Scene, listed};
 use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::method::Method;
 use crate::rebuild::space::storage::Storage;
-use crate::rebuild::variants::rebalance::{check_routes, refused, server_without_a_view};
+use crate::rebuild::variants::rebalance::{
+    MIXED_READS, check_keyless, check_routes, refused, server_without_a_view,
+};
 use crate::record::rebuild::StoredSharding;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -21,9 +22,9 @@ use crate::types::server_error::QueryError;
 use std::collections::BTreeMap;
 
 const CREATE_VIEWS: &str = "Create it on every server; `doctor --print-fix` prints the statement. If that server has had inserts already, run `backfill` on the view's table.";
-const MIXED_READS: &str = "the shards switch at different moments, and a Distributed query in between counts moved rows twice or not at all";
+const WRONG_JOINS: &str = "local joins with these tables are wrong until they are rebalanced too";
 
-/// Adds the sharding to the method, and each server's share to its storage.
+/// Adds the sharding to the method, and each server's share to its storage. `distributed` is the target if the spec names no table.
 pub(super) async fn extend(
     scene: &Scene<'_, impl Tables + Rows>,
     distributed: &TableName,
@@ -35,15 +36,18 @@ pub(super) async fn extend(
     let copiers = Pair::first_of_groups(&scene.pairs()?);
     request.check_access("rebalance.distributed", distributed)?;
     let sharding = scene.sharding(distributed, |why| refused(distributed, why)).await?;
+    let beside = sharding.neighbours(&scene.inlets, &scene.activity);
+    if *distributed == request.names.target_name() {
+        check_keyless(&method.mapping.old, &beside.misrouting)?;
+    }
     if let Some(why) = sharding.objection(method, &described.others.pop().unwrap_or_default(), copiers.len())
     {
         return Err(refused(distributed, why));
     }
-    let beside = sharding.neighbours(&scene.inlets, &scene.activity);
     check_routes(&method.mapping.new, distributed, &beside.misrouting)?;
     check_views(scene)?;
     if !request.accepted.contains(&Risk::MixedReads) {
-        let joins = listed(neighbours::WRONG_JOINS, &beside.alike).map(|it| format!(", and {it}"));
+        let joins = listed(WRONG_JOINS, &beside.alike).map(|it| format!(", and {it}"));
         let message =
             format!("rebalance: {MIXED_READS}{}; add MixedReads to spec.accept", joins.unwrap_or_default());
         return Err(Rule::Y14
@@ -52,10 +56,12 @@ pub(super) async fn extend(
     }
     sharding.share_out(storage, &Vec::from_iter(copiers.iter().map(|it| &it.server.uuid)));
     let design = scene.digest_of(&sharding)?;
-    let warnings = neighbours::warnings(scene, &sharding, &beside).await;
     sharding.extend(method, request.accepted.contains(&Risk::Deduplication));
     method.warnings.push(MIXED_READS.to_owned());
-    method.warnings.extend(warnings);
+    method
+        .warnings
+        .extend(listed("inserts through these tables still follow another sharding key", &beside.misrouting));
+    method.warnings.extend(listed(WRONG_JOINS, &beside.alike));
     Ok(StoredSharding { design, unswitched_ms: 0, switched_ms: None })
 }
 
