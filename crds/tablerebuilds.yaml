@@ -336,12 +336,10 @@ spec:
                     minLength: 1
                     type: string
                   distributed:
-                    description: A Distributed table over the target, which every server has.
+                    description: A Distributed table over the target, which every server has. A `Summing` or `Aggregating` table that has none with a sharding key moves by a hash of its sorting key.
                     maxLength: 200
                     minLength: 1
                     type: string
-                required:
-                - distributed
                 type: object
                 x-kubernetes-validations:
                 - message: 'rebalance is immutable: create a new TableRebuild'

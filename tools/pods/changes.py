@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Callable
 from contextlib import suppress
 
+import snippets
 from altinity import NAMESPACE, RECONCILED_S, Bed
 from beds import SPACE
 from kube import ROOT, check, until
@@ -102,11 +103,15 @@ def while_publishing(bed: Bed, change: Callable[[], None]) -> list[str]:
     ]
 
 
+def lay_out(bed: Bed, shards: list[dict[str, int]]) -> None:
+    cluster, = bed.get("chi", "db", "-n", NAMESPACE)["spec"]["configuration"]["clusters"]
+    cluster["layout"] = {"shards": shards}
+    bed.change(json.dumps({"spec": {"configuration": {"clusters": [cluster]}}}))
+
+
 def resize(bed: Bed, *replicas: int) -> None:
     """To that many replicas in each shard."""
-    cluster, = bed.get("chi", "db", "-n", NAMESPACE)["spec"]["configuration"]["clusters"]
-    cluster["layout"] = {"shards": [{"replicasCount": count} for count in replicas]}
-    bed.change(json.dumps({"spec": {"configuration": {"clusters": [cluster]}}}))
+    lay_out(bed, [{"replicasCount": count} for count in replicas])
 
 
 def replica_added(bed: Bed) -> list[str]:
@@ -169,6 +174,13 @@ def allow_rebalances(bed: Bed) -> None:
     bed.wait_reconciled()
 
 
+def wait_followed(bed: Bed) -> None:
+    bed.wait_reconciled()
+    known = ("pubc", "analytics", "-n", "platform")
+    until("the operator has the servers", lambda: len(bed.get(*known)["status"]["members"]) == len(bed.servers()) or None)
+    bed.kubectl("wait", *known, "--for=condition=Ready", f"--timeout={RECONCILED_S}s")
+
+
 def shard_filled(bed: Bed) -> list[str]:
     """Altinity adds a shard, and one command fills it"""
     allow_rebalances(bed)
@@ -176,14 +188,35 @@ def shard_filled(bed: Bed) -> list[str]:
     expected = publish(bed, table)
     shards = len({shard(server) for server in bed.servers()}) + 1
     resize(bed, *[1] * shards)
-    bed.wait_reconciled()
-    known = ("pubc", "analytics", "-n", "platform")
-    until("the operator has the new shard", lambda: len(bed.get(*known)["status"]["members"]) == shards or None)
-    bed.kubectl("wait", *known, "--for=condition=Ready", f"--timeout={RECONCILED_S}s")
-    said = run_command(bed, "rebalance", f"shop.{table}", "-n", SPACE, "--accept", "MixedReads", "--yes", "--timeout", "10m")
+    wait_followed(bed)
+    said = run_command(bed, "rebalance", "shop", "-n", SPACE, "--accept", "MixedReads", "--yes", "--timeout", "10m")
     for at, server in enumerate(bed.servers()):
         check(f"rows on {server}", rows(bed, server, table), [row for row in expected if int(row.split()[0]) % shards == at])
     return [said, check_everywhere(bed, table, expected)]
 
 
-CASES = (replica_added, table_rebuilt, shard_added, volume_lost, replica_removed, servers_restarted, shard_filled)
+def shard_removed(bed: Bed) -> list[str]:
+    """The commands of the guide empty the last shard, and Altinity removes it without a loss"""
+    table, servers = create_table(bed, "kept"), bed.servers()
+    bed.sql(FIRST, f"INSERT INTO shop.{table}_all SETTINGS distributed_foreground_insert = 1 SELECT number, 'kept' FROM numbers(20)")
+    expected = sorted(bed.sql(FIRST, f"SELECT * FROM shop.{table}_all").splitlines())
+    staying = [{"replicasCount": 1}] * (len(servers) - 1)
+    lay_out(bed, [*staying, {"replicasCount": 1, "weight": 0}])
+    weight = "SELECT min(shard_weight) FROM system.clusters WHERE cluster = 'main'"
+    until("every server has the weight", lambda: all(bed.sql(it, weight) == "0" for it in servers) or None, RECONCILED_S)
+    wait_followed(bed)
+
+    def doctor() -> str:
+        """Only a pod reaches every server."""
+        pod = ("-n", "publication-system", "exec", "deploy/publication-operator", "--", "/publication-operator")
+        return " ".join(bed.kubectl(*pod, *snippets.CHECK_A_SHARD.split()[1:]).split())
+
+    check("doctor names the table", f"shop.{table}" in doctor(), True)
+    said = run_command(bed, *snippets.EMPTY_A_SHARD.split()[1:], "--yes")
+    until("the shard can be removed", lambda: f"shard {len(servers)} can be removed" in doctor() or None, RECONCILED_S)
+    lay_out(bed, staying)
+    wait_followed(bed)
+    return [said, check_everywhere(bed, table, expected)]
+
+
+CASES = (replica_added, table_rebuilt, shard_added, volume_lost, replica_removed, servers_restarted, shard_filled, shard_removed)

@@ -38,7 +38,9 @@ pub(in crate::clickhouse) fn queues() -> Inner {
 }
 
 pub(in crate::clickhouse) fn detached_parts() -> Inner {
-    Inner::new(format!("SELECT DISTINCT {NAME} FROM system.detached_parts WHERE database != 'system'"))
+    Inner::new(format!(
+        "SELECT {NAME} FROM system.detached_parts WHERE database != 'system' GROUP BY database, table"
+    ))
 }
 
 pub(in crate::clickhouse) fn detached_tables() -> Inner {
@@ -46,5 +48,5 @@ pub(in crate::clickhouse) fn detached_tables() -> Inner {
 }
 
 pub(in crate::clickhouse) fn waiting() -> Inner {
-    Inner::new(format!("SELECT DISTINCT {NAME} FROM system.asynchronous_inserts"))
+    Inner::new(format!("SELECT {NAME} FROM system.asynchronous_inserts"))
 }

@@ -12,8 +12,9 @@ use crate::rebuild::space::storage::Storage;
 use crate::rebuild::table::expression::{bare, reads};
 use crate::rebuild::table::side::{Family, Side, Structure};
 use crate::record::rebuild::Destination;
-use crate::sql::parse::TableName;
+use crate::sql::parse::{TableName, Token, render, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::walk::{split_list, split_parenthesised};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -110,9 +111,9 @@ impl Sharding {
             // Readers add up the rows of all shards and partitions, so these engines may also be sharded at random or by the partition
             // key.
             Family::Summing | Family::Aggregating => {
-                new.follows_from(key, &[with_hashed_columns(new), new.identity()].concat())
+                is_function_of(new, key, &[with_hashed_columns(new), new.identity()].concat())
             }
-            _ => self.key.is_some() && new.follows_from(key, &with_hashed_columns(new)),
+            _ => self.key.is_some() && is_function_of(new, key, &with_hashed_columns(new)),
         };
         if mapping.old.family != new.family || !method.scans.is_empty() || method.unit == Unit::Partition {
             return Some("is over a table whose engine, keys or version would change too; do that in a separate rebuild".into());
@@ -167,6 +168,20 @@ impl Method {
             }
         }
     }
+}
+
+/// Whether rows that agree in these elements agree in the expression, which may also be a call with such arguments.
+fn is_function_of(table: &Side, expression: &str, elements: &[String]) -> bool {
+    let Some(tokens) = tokenize(expression) else { return false };
+    let has_such_arguments = || match tokens.split_first().and_then(|(_, rest)| split_parenthesised(rest)) {
+        Some((arguments, [])) => {
+            split_list(arguments).into_iter().all(|it| is_function_of(table, &render(it), elements))
+        }
+        _ => false,
+    };
+    table.follows_from(expression, elements)
+        || elements.iter().any(|element| tokenize(element).as_ref() == Some(&tokens))
+        || (matches!(tokens.first(), Some(Token::Word(_))) && has_such_arguments())
 }
 
 /// Gives the sorting key's elements, plus the argument of each element that is a hash of 64 bits or more. Such a hash stands for its

@@ -71,7 +71,7 @@ pub(super) struct Spread {
 
 impl Stored {
     pub(super) fn size(&self) -> Size {
-        let all = || self.shards.values();
+        let all = || self.shards.values().take(if self.is_whole_everywhere() { 1 } else { usize::MAX });
         Size { rows: all().map(|it| it.rows).sum(), bytes: all().map(|it| it.bytes).sum() }
     }
 

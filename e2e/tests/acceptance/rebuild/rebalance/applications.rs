@@ -114,7 +114,7 @@ async fn rebalance(s: &Stage) -> Result<()> {
 
 async fn kill_during_the_second_table(s: &Stage) -> Result<()> {
     let mut command = s.database_command(&OPTIONS);
-    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().context("rebalance")?;
+    let mut child = command.stdout(Stdio::inherit()).stderr(Stdio::piped()).spawn().context("rebalance")?;
     let (mut lines, mut said) = (BufReader::new(child.stderr.take().unwrap()).lines(), String::new());
     while said.split_once("NEEDS").is_none_or(|(_, run)| run.matches("Each row of").count() < 2) {
         said += &(lines.next_line().await.context("its output")?.context(said.clone())? + "\n");

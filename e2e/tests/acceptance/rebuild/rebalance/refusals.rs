@@ -30,7 +30,7 @@ const SAME_KEY: Refusal = Refusal {
 };
 const NULLABLE_KEY: Table =
     Table { keys: "ORDER BY (id, note) SETTINGS allow_nullable_key = 1", ..VERSIONED };
-const ALL: [(&str, Refusal); 15] = [
+const ALL: [(&str, Refusal); 16] = [
     ("unaccepted", Refusal { accept: &[], words: "MixedReads", ..USUAL }),
     ("elsewhere", Refusal { words: "has no access", ..USUAL }),
     ("other_local", Refusal { arguments: "main, {db}, other, id", words: "not over the target", ..USUAL }),
@@ -56,6 +56,15 @@ const ALL: [(&str, Refusal); 15] = [
     (
         "split_keys",
         Refusal { table: VERSIONED, arguments: "main, {db}, {name}, version", words: "sorting key", ..USUAL },
+    ),
+    (
+        "partly_split_keys",
+        Refusal {
+            table: VERSIONED,
+            arguments: "main, {db}, {name}, cityHash64(id, toDate(at))",
+            words: "sorting key",
+            ..USUAL
+        },
     ),
     (
         "random_keys",
