@@ -89,7 +89,12 @@ pub(super) fn unchanged(subject: &Subject<'_>) -> Result<u8, Stop> {
 /// Ends a dry run that nothing has refused.
 pub(super) fn could_start(subject: &Subject<'_>, object: &TableRebuild) -> Result<u8, Stop> {
     let kind = if object.spec.replicate.is_some() { "rebuild" } else { command_of(&object.spec) };
-    let text = format!("Dry run: the {kind} could start. Nothing was changed.");
+    let text = match &object.spec.to_table {
+        Some(table) if object.status.iter().all(|it| it.publication.is_none()) => format!(
+            "Dry run: the view could get the table {table}. To preview any further change, first run `rebuild` with only --to-table. Nothing was changed."
+        ),
+        _ => format!("Dry run: the {kind} could start. Nothing was changed."),
+    };
     tell(&document(object), subject.args.output, |_| screen(&text))?;
     Ok(0)
 }
@@ -193,6 +198,12 @@ fn summary(object: &TableRebuild, status: &TableRebuildStatus) -> String {
 fn consequences(object: &TableRebuild) -> Vec<String> {
     let Some(status) = &object.status else { return Vec::new() };
     let mut lines = Vec::from_iter(how_to_lift(object));
+    if let Some(table) = &object.spec.to_table
+        && status.error.is_some()
+        && status.publication.is_some()
+    {
+        lines.push(format!("The view has its table {table} already, and keeps it."));
+    }
     if !status.refused_inserts.is_empty() {
         let each = Vec::from_iter(status.refused_inserts.iter().map(|(user, count)| match user.as_str() {
             "" => format!("{count} of the server"),
@@ -379,7 +390,11 @@ fn pauses(object: &TableRebuild, status: &TableRebuildStatus) -> String {
 fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     let (has, more) = if object.spec.changes_views() {
         (
-            "the rows of its views' new queries on every replica",
+            if object.spec.undoes_queries() {
+                "the rows of its views' earlier queries on every replica"
+            } else {
+                "the rows of its views' new queries on every replica"
+            },
             format!(" To go back: {} --undo", typed("rebuild", object)),
         )
     } else if object.spec.backfill.is_some() {

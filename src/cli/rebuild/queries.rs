@@ -21,7 +21,7 @@ async fn present(subject: &Subject<'_>, name: Option<&str>) -> Option<String> {
     let table = TableName { database: subject.table.database.clone(), table: subject.table.target.clone() };
     let is_meant = |view: &ListedTable| {
         let TableName { database, table: own } = view.full_name();
-        view.destination().unwrap_or_else(|| view.full_name()) == table
+        (view.destination().as_ref() == Some(&table) || view.full_name() == table)
             && name.is_none_or(|name| name == own || name == format!("{database}.{own}"))
     };
     Some(session.rows::<ListedTable>(&select, &[]).await.ok()?.into_iter().find(is_meant)?.as_select)

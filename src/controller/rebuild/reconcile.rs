@@ -95,6 +95,11 @@ async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action
     if report == Report::Halted {
         shared.halt();
     }
+    // An old table that has expired during its audit was kept until now (Y-8).
+    if report == Report::Over && !object.spec.suspend {
+        let target = (object.spec.database.clone(), object.spec.table().clone());
+        shared.agenda.look_after(rebuild::cluster_of(object), target, 0);
+    }
     let no_cluster = shared.caches.clusters.get(&rebuild::cluster_of(object)).is_none();
     let goes_on =
         matches!(report, Report::Again(..)) && !(no_cluster && object.metadata.deletion_timestamp.is_some());

@@ -3,15 +3,20 @@
 use crate::admission::preflight::Grant;
 use crate::admission::preflight::grants::{holds, holds_column};
 use crate::observation::rebuild::Table;
+use crate::rebuild::candidate::mapping::Mapping;
+use crate::rebuild::method::feed::{Feed, Split};
 use crate::rebuild::table::query;
+use crate::rebuild::table::side::Side;
 use crate::record::rebuild::{QueryChange, Route, WantedQuery};
 use crate::sql::lexer::{lex, spanned};
 use crate::sql::parse::{TableName, Token};
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::sql::table::view::{self, Security};
 use crate::sql::walk::{called, name};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
@@ -145,6 +150,57 @@ pub(crate) fn looked_up(text: &str) -> BTreeSet<Need> {
 }
 
 impl QueryChange {
+    /// Refuses a result that the table would not store. `mapping` leads from the new query's results to the new table.
+    pub(crate) fn check_results(&self, mapping: &Mapping) -> Result<(), Finding> {
+        let is_unknown = |result: &&Column| mapping.new.column(&result.name).is_none_or(Column::is_alias);
+        let Some(Column { name, .. }) = mapping.old.columns.iter().find(is_unknown) else { return Ok(()) };
+        // A result without an alias is named by its expression, which is a part of the query.
+        let shown = if name.contains(['(', '\'', ' ']) { "a result without a name" } else { name };
+        let why = format!(
+            "the new query gives {shown}, and the table has no such column; name it with AS, or add the column (--definition)"
+        );
+        Err(invalid(&self.view, why))
+    }
+
+    /// Refuses a query that no longer fills a column which stays. `earlier` has the results of the old query.
+    pub(crate) fn check_kept(&self, mapping: &Mapping, earlier: &[Column]) -> Result<(), Finding> {
+        let is_left_empty = |result: &&Column| {
+            mapping.old.column(&result.name).is_none()
+                && mapping.new.column(&result.name).is_some_and(|it| it.default.is_empty())
+        };
+        let Some(Column { name, .. }) = earlier.iter().find(is_left_empty) else { return Ok(()) };
+        let why = format!(
+            "the new query does not give {name}, so that column would lose its values; select it, or drop the column (--drop-column)"
+        );
+        Err(invalid(&self.view, why))
+    }
+
+    /// Refuses a result of which merges would keep any one row's value, unless that was so in the `target` already.
+    pub(crate) fn check_dimensions(
+        &self,
+        mapping: &Mapping,
+        feed: &Feed,
+        target: &Side,
+        earlier: &[Column],
+    ) -> Result<(), Finding> {
+        let was_so = |name: &str| {
+            earlier.iter().any(|it| it.name == name)
+                && target.arbitrary_columns().is_some_and(|names| names.contains(&name))
+        };
+        // With `any(…)`, the author has asked for one row's value.
+        let is_meant = |name: &str| matches!(feed.splits.get(name), Some(Split::Total(_)));
+        let mut names = mapping.new.arbitrary_columns().unwrap_or_default();
+        names.retain(|name| mapping.old.column(name).is_some() && !was_so(name) && !is_meant(name));
+        if names.is_empty() {
+            return Ok(());
+        }
+        let why = format!(
+            "the new query gives {}, which the sorting key lacks, so merges would mix the rows of different values; add it to the key (--order-by), or add Deduplication to spec.accept",
+            names.join(", ")
+        );
+        Err(invalid(&self.view, why).unless_accepted(Risk::Deduplication))
+    }
+
     /// Refuses a further table if the view does not run with its writers' rights. Its readers could otherwise see whatever its definer may.
     pub(crate) fn check_security(&self, view: &Table, further: &BTreeSet<&TableName>) -> Result<(), Finding> {
         match further.first().filter(|_| Security::of(&view.create_query) != Security::OfWriters) {

@@ -162,7 +162,7 @@ pub async fn obstacles(s: &mut Stage) -> Result<()> {
         ),
         (
             "INSERT INTO {db}.buffer VALUES (1)",
-            "tables with rows ({db}.buffer)",
+            "tables with rows ({db}.buffer",
             "OPTIMIZE TABLE {db}.buffer; TRUNCATE TABLE {db}.plain",
         ),
         ("INSERT INTO {db}.every VALUES (1)", "queued inserts ({db}.every)", "TRUNCATE TABLE {db}.every"),

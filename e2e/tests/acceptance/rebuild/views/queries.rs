@@ -84,6 +84,7 @@ pub async fn refusals(s: &mut Stage) -> Result<()> {
         (with(hits, "events WHERE user_id IN (SELECT user_id FROM {db}_payroll.people)"), "has no access to"),
         (with(hits, "events, file('none.csv', CSV, 'a UInt8') AS u"), "may not read"),
         (with("count() AS hits, max(id) AS last", "events"), "gives last, and the table has no such column"),
+        ("SELECT toDate(at) AS day FROM events".to_owned(), "does not give hits"),
         (with("groupArray(id) AS hits", "events"), "daily_view"),
         (with(hits, "events WHERE at < now()"), "calls now()"),
         (
@@ -93,6 +94,10 @@ pub async fn refusals(s: &mut Stage) -> Result<()> {
     ] {
         change(s, &query, &[], 1, &[words]).await?;
     }
+    let unkeyed = "(day Date, kind String, hits UInt64) ENGINE = SummingMergeTree PARTITION BY toYYYYMM(day) ORDER BY day";
+    let unkeyed = s.env.work.write("unkeyed.sql", unkeyed)?.display().to_string();
+    let by_kind = with("toString(user_id % 4) AS kind, count() AS hits", "events") + ", kind";
+    change(s, &by_kind, &["--definition", &unkeyed], 1, &["gives kind, which the sorting key lacks"]).await?;
     s.create(
         "MATERIALIZED VIEW",
         "second",

@@ -15,10 +15,10 @@ use crate::rebuild::variants::new_query::{Need, completed, invalid, is_same, lac
 use crate::record::rebuild::{QueryChange, Route};
 use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
-use crate::sql::table::column::Column;
 use crate::sql::table::view::{Security, tables_read};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::server_error::{ACCESS_DENIED, QueryError};
 use std::collections::BTreeSet;
@@ -76,9 +76,9 @@ pub(in crate::driver::rebuild::survey) async fn changes(
     Ok(changes)
 }
 
-/// Refuses a result that the table lacks, and a query that somebody who has to run it may not run.
+/// Refuses results that do not fit the table, and a query that somebody who has to run it may not run.
 pub(super) async fn check(
-    scene: &Scene<'_, impl Tables>,
+    scene: &Scene<'_, impl Tables + Rows>,
     writers: &Writers<'_>,
     (lookups, described): (&[TableName], &Description),
     method: &Method,
@@ -86,16 +86,20 @@ pub(super) async fn check(
     let routes = scene.flow.origin.routes();
     for (own, feed) in method.feeds() {
         let Some(change) = scene.change_of(&feed.view) else { continue };
-        let is_unknown = |name: &&String| own.mapping.new.column(name).is_none_or(Column::is_alias);
-        if let Some(name) = own.mapping.old.columns.iter().map(|column| &column.name).find(is_unknown) {
-            // A result without an alias is named by its expression, which is a part of the query.
-            let shown = if name.contains(['(', '\'', ' ']) { "a result without a name" } else { name };
-            return Err(invalid(
-                &change.view,
-                format!(
-                    "the new query gives {shown}, and the table has no such column; name it with AS, or add the column (--definition)"
-                ),
-            ));
+        change.check_results(&own.mapping)?;
+        if !scene.request.undoes_queries {
+            let server = scene.pairs()?[0].server;
+            let earlier = match scene.port.output(&server.uuid, &change.old).await {
+                // A query may be replaced because it no longer runs.
+                Err(QueryError::Code(_)) => Vec::new(),
+                output => {
+                    output.map_err(|error| Reader { port: scene.port, method, server }.refused(error))?
+                }
+            };
+            change.check_kept(&own.mapping, &earlier)?;
+            if !scene.request.accepted.contains(&Risk::Deduplication) {
+                change.check_dimensions(&own.mapping, feed, &method.mapping.old, &earlier)?;
+            }
         }
         // A description has the sources first, and the tables that the views look up last.
         let structures = routes.iter().map(|route| &route.source).zip(&described.others);
