@@ -72,9 +72,9 @@ fn is_immutable(schema: &Value) -> bool {
 }
 
 fn list_rules(schema: &Value, told: &mut String) {
-    for rule in rules(schema) {
-        let [message, rule] = ["message", "rule"].map(|key| rule[key].as_str().unwrap());
-        writeln!(told, "- {message}\n  `{rule}`").unwrap();
+    // The table says which fields are immutable.
+    for rule in rules(schema).filter(|rule| rule["rule"] != "self == oldSelf") {
+        writeln!(told, "- {}", rule["message"].as_str().unwrap()).unwrap();
     }
 }
 
