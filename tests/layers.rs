@@ -125,7 +125,7 @@ fn drivers_import_only_earlier_ones() {
 #[test]
 fn files_of_the_rebuild_import_only_earlier_ones() {
     let order = "progress view port stop request journal run failure reader settings pair copier query_log dictionaries tiers survey \
-                 drain copy compare rehearsal fate repeat creation start audit restoring opening lift closing pause steps rollups";
+                 drain copy compare rehearsal fate repeat creation start audit restoring opening views conversion lift closing pause steps rollups";
     assert_order(
         "protocol/src/driver/rebuild",
         "crate::driver::rebuild::",
@@ -150,7 +150,7 @@ fn decisions_of_the_rebuild_import_only_earlier_ones() {
 
 #[test]
 fn sql_of_the_rebuild_imports_only_earlier_files() {
-    let order = "pieces filter expiry blocks hashes shards ranges source sums merged keys lookup history copies storage logged past rows questions rollup";
+    let order = "pieces filter expiry blocks hashes shards ranges source sums merged keys lookup history copies storage logged past rows questions rollup views";
     assert_order(
         "src/clickhouse/sql/rebuild",
         "crate::clickhouse::sql::rebuild::",

@@ -79,7 +79,6 @@ fn a_backfill_and_a_rebalance_have_only_their_own_options() {
     for line in [
         "backfill d.t --set a=b",
         "backfill d.t --undo",
-        "backfill d.t --if-changed",
         "rebalance d.t --where a",
         "rebalance d.t --keep-partitions 1",
         "replicate d.t --order-by a",

@@ -198,8 +198,7 @@ def shard_filled(bed: Bed) -> list[str]:
 def shard_removed(bed: Bed) -> list[str]:
     """The commands of the guide empty the last shard, and Altinity removes it without a loss"""
     table, servers = create_table(bed, "kept"), bed.servers()
-    bed.sql(FIRST, f"INSERT INTO shop.{table}_all SETTINGS distributed_foreground_insert = 1 SELECT number, 'kept' FROM numbers(20)")
-    expected = sorted(bed.sql(FIRST, f"SELECT * FROM shop.{table}_all").splitlines())
+    expected = publish(bed, table)
     staying = [{"replicasCount": 1}] * (len(servers) - 1)
     lay_out(bed, [*staying, {"replicasCount": 1, "weight": 0}])
     weight = "SELECT min(shard_weight) FROM system.clusters WHERE cluster = 'main'"

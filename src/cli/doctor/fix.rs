@@ -6,12 +6,14 @@ use crate::cli::inspect::{At, Cluster};
 use crate::clickhouse::catalog::survey::Surveyor;
 use crate::clickhouse::{Connection, ReplicaCatalog, records, sql};
 use crate::presentation::text::wrapped;
+use publication_protocol::admission::preflight::Definition;
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::unread::{read_failure, read_failures};
 use publication_protocol::placement::CopiesAsk;
 use publication_protocol::placement::new_server::{for_new_shard, lacking};
 use publication_protocol::record::Record;
+use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::finding::Finding;
@@ -36,6 +38,17 @@ impl Script {
 
     fn cannot_add(&mut self, table: &TableName, server: &str, why: &str) {
         self.note(&format!("{} cannot be added on {server}: {why}.", sql::table(table)));
+    }
+
+    fn add_objects(&mut self, objects: &[(&str, &Definition)]) {
+        for (server, object) in objects {
+            match views::objection(object) {
+                Some(why) => {
+                    self.note(&format!("{} is missing on {server}: {why}.", sql::table(&object.name)))
+                }
+                None => self.add(server, &object.create_query),
+            }
+        }
     }
 
     fn add(&mut self, server: &str, statement: &str) {
@@ -113,21 +126,29 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
         is_published(&table.0) && is_atomic(&table.0) && servers.iter().any(|it| !it.tables.contains(table))
     });
     let missing = missing.cloned().map(|(database, table)| TableName { database, table });
+    let objects = views::lacking(connection, cluster).await?;
+    let objects =
+        objects.iter().flat_map(|(server, objects)| objects.iter().map(move |object| (*server, object)));
+    // A column's default needs its dictionary, whereas a dictionary reads its source only when it is used.
+    let (dictionaries, others): (Vec<_>, Vec<_>) =
+        objects.partition(|(_, object)| object.engine.is_dictionary());
+    script.add_objects(&dictionaries);
     add_tables(&mut script, connection, missing.collect(), &unread).await?;
-    for (server, objects) in views::lacking(connection, cluster).await? {
-        for object in objects {
-            match views::objection(&object) {
-                Some(why) => {
-                    script.note(&format!("{} is missing on {server}: {why}.", sql::table(&object.name)));
-                }
-                None => script.add(server, &object.create_query),
-            }
-        }
-    }
+    script.add_objects(&others);
     if script.text.is_empty() {
-        script.note(
-            "Every server has the operator's users, and the same databases, tables, views and dictionaries.",
-        );
+        script.note("Every server has the operator's users, and all tables, views and dictionaries of the databases in spec.access.");
+    }
+    let is_lacking = |name: &&String| servers.iter().any(|it| !it.databases.contains_key(*name));
+    let has_tables =
+        |name: &&String| servers.iter().flat_map(|it| &it.tables).any(|(database, _)| database == *name);
+    let left_out =
+        all.keys().copied().filter(|name| !is_published(name) && *name != "system" && has_tables(name));
+    let left_out = Vec::from_iter(left_out.filter(is_lacking).map(String::as_str));
+    if !left_out.is_empty() {
+        script.note(&format!(
+            "These databases are not in spec.access, so create them yourself where they are missing: {}.",
+            left_out.join(", ")
+        ));
     }
     Ok(script.text)
 }

@@ -11,18 +11,50 @@ use publication_protocol::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
 const CHECK: &str = "shards";
-const MOVE: &str = "Run `rebalance DATABASE` for each database with such tables, and let clients connect only to the other shards. Attach or drop what is detached.";
-const REMOVE: &str =
-    "Stop clients that still insert directly on its servers, and then remove it from the cluster.";
+const REMOVE: &str = "If the shard is new, give it a weight. Otherwise stop clients that still insert directly on its servers, and remove it from the cluster.";
+
+/// What keeps a shard from being removed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::cli) enum Obstacle {
+    Weight,
+    Rows,
+    OldRows,
+    Queued,
+    Detached,
+}
+
+impl Obstacle {
+    /// Gives its name and its remedy.
+    fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Weight => ("a weight on some servers", "Make remote_servers equal on all servers."),
+            Self::Rows => ("tables with rows", "Run `rebalance DATABASE` for each of their databases."),
+            Self::OldRows => (
+                "old tables",
+                "Wait until the old tables expire, which `history` shows, or drop them on every server if you need no rollback.",
+            ),
+            Self::Queued => (
+                "queued inserts",
+                "Let clients connect only to the other shards, and run SYSTEM FLUSH DISTRIBUTED.",
+            ),
+            Self::Detached => ("detached parts or tables", "Attach or drop what is detached."),
+        }
+    }
+}
 
 /// A shard to which some server gives the weight 0.
 pub(in crate::cli) struct Emptied {
     pub shard: u32,
     /// Each kind of obstacle, with its tables or servers.
-    pub obstacles: BTreeMap<&'static str, BTreeSet<String>>,
+    pub obstacles: BTreeMap<Obstacle, BTreeSet<String>>,
 }
 
 impl Emptied {
+    pub(in crate::cli) fn remedy(&self) -> String {
+        let each = Vec::from_iter(self.obstacles.keys().map(|it| it.words().1));
+        if each.is_empty() { REMOVE.to_owned() } else { each.join(" ") }
+    }
+
     pub(in crate::cli) fn message(&self) -> String {
         if self.obstacles.is_empty() {
             return format!(
@@ -30,10 +62,9 @@ impl Emptied {
                 self.shard
             );
         }
-        let each = self
-            .obstacles
-            .iter()
-            .map(|(what, names)| format!("{what} ({})", Vec::from_iter(names.iter().cloned()).join(", ")));
+        let each = self.obstacles.iter().map(|(what, names)| {
+            format!("{} ({})", what.words().0, Vec::from_iter(names.iter().cloned()).join(", "))
+        });
         format!(
             "shard {} must stay for now, because it has {}",
             self.shard,
@@ -43,10 +74,7 @@ impl Emptied {
 }
 
 pub(super) async fn checks(connection: &Connection) -> Vec<Note> {
-    let note = |it: &Emptied| {
-        let remedy = if it.obstacles.is_empty() { REMOVE } else { MOVE };
-        plain(Level::Warn, CHECK, Rule::Y14.id(), it.message(), Some(remedy))
-    };
+    let note = |it: &Emptied| plain(Level::Warn, CHECK, Rule::Y14.id(), it.message(), Some(&it.remedy()));
     match emptied(connection).await {
         Ok(all) => all.iter().map(note).collect(),
         Err(why) => vec![named(CHECK, &why, true)],
@@ -81,13 +109,13 @@ fn obstacles(
     servers: &[Holdings],
     shard: u32,
     emptied: &BTreeSet<u32>,
-) -> BTreeMap<&'static str, BTreeSet<String>> {
+) -> BTreeMap<Obstacle, BTreeSet<String>> {
     let staying = servers.iter().filter(|server| !emptied.iter().any(|shard| server.is_in(*shard)));
     let kept_elsewhere = BTreeSet::from_iter(staying.flat_map(|server| &server.current_paths));
     let mut found = BTreeMap::<_, BTreeSet<_>>::new();
     for server in servers {
         if server.members.iter().any(|it| it.shard == shard && it.weight > 0) {
-            found.entry("a weight on some servers").or_default().insert(server.label.clone());
+            found.entry(Obstacle::Weight).or_default().insert(server.label.clone());
         }
         for (name, held) in &server.held {
             let what = match held {
@@ -95,16 +123,14 @@ fn obstacles(
                 Held::Queued { folder }
                     if !folder.starts_with("shard") || folder.starts_with(&format!("shard{shard}_")) =>
                 {
-                    "queued inserts"
+                    Obstacle::Queued
                 }
                 _ if !server.is_in(shard) => continue,
-                Held::Queued { .. } | Held::Waiting => "queued inserts",
+                Held::Queued { .. } | Held::Waiting => Obstacle::Queued,
                 Held::Rows { keeper_path } if kept_elsewhere.contains(keeper_path) => continue,
-                Held::Rows { .. } if name.table.contains(RETIRED_INFIX) => {
-                    "old tables that the operator drops when they expire"
-                }
-                Held::Rows { .. } => "tables with rows",
-                Held::Detached => "detached parts or tables",
+                Held::Rows { .. } if name.table.contains(RETIRED_INFIX) => Obstacle::OldRows,
+                Held::Rows { .. } => Obstacle::Rows,
+                Held::Detached => Obstacle::Detached,
             };
             found.entry(what).or_default().insert(format!("{}.{}", name.database, name.table));
         }

@@ -9,13 +9,12 @@ use super::fate::{Fate, read_fate};
 use super::pair::{Pair, sync, sync_all};
 use super::port::{Process, RebuildPorts, Statements};
 use super::run::Run;
-use super::settings;
-use super::settings::Change;
+use super::settings::pause_tables;
 use super::stop::{POLL_MS, Step, waits, within};
 use super::survey::Survey;
 use crate::admission::rebuild::unchanged;
 use crate::observation::parts::Parts;
-use crate::observation::rebuild::{Both, SnapshotRequest, TableSnapshot};
+use crate::observation::rebuild::{Both, SnapshotRequest};
 use crate::rebuild::changes::expiry::expiring_parts;
 use crate::rebuild::chunks::chunk::uncopied;
 use crate::record::Owner;
@@ -76,29 +75,6 @@ async fn wait_until_shown(port: &impl Process) -> Step<()> {
     };
     let shown = within(port, SHOWN_WITHIN_MS, shown).await;
     Ok(shown.ok_or_else(|| waits(Rule::Y4, "waiting until the status can be written"))?)
-}
-
-/// Returns when these tables are paused on every replica.
-pub(super) async fn pause_tables(
-    run: &mut Run<'_, impl Statements>,
-    before: &TableSnapshot,
-    level: &[TableName],
-) -> Step<()> {
-    if !run.journal.is_fresh() {
-        run.save().await?;
-    }
-    let (tables, mark) = (before.among(level), Mark::Pause);
-    // In a `Replicated` database the other replicas follow the log.
-    let mut is_pending = tables.iter().any(|(_, table)| table.in_replicated_database);
-    let paused = |(server, table)| Change { server, table, mark, value: Some(mark.value().to_owned()) };
-    settings::alter(run, tables.into_iter().map(paused).collect()).await?;
-    let ask = SnapshotRequest::without_parts(&run.record.names, level.to_vec());
-    while is_pending {
-        run.port.sleep(POLL_MS).await;
-        let snapshot = run.port.snapshot(&ask).await.whole()?;
-        is_pending = snapshot.among(level).iter().any(|(_, table)| !table.has(mark));
-    }
-    Ok(())
 }
 
 /// The part of a pause that `maxPauseSeconds` limits.

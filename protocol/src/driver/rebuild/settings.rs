@@ -3,10 +3,10 @@
 use super::failure::done;
 use super::port::{Order, Statement, Statements};
 use super::run::Run;
-use super::stop::Step;
+use super::stop::{POLL_MS, Step};
 use crate::authority::local::LocalOutcome;
 use crate::driver::intent::invariant;
-use crate::observation::rebuild::{Server, Table};
+use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::writers::workload::Workload;
 use crate::record::rebuild::Rate;
 use crate::sql::marks::Mark;
@@ -104,4 +104,27 @@ pub(super) async fn send(run: &mut Run<'_, impl Statements>, orders: Vec<Order>)
         *run.late_until_ms = before;
     }
     Ok(outcomes)
+}
+
+/// Returns when these tables are paused on every replica.
+pub(super) async fn pause_tables(
+    run: &mut Run<'_, impl Statements>,
+    before: &TableSnapshot,
+    level: &[TableName],
+) -> Step<()> {
+    if !run.journal.is_fresh() {
+        run.save().await?;
+    }
+    let (tables, mark) = (before.among(level), Mark::Pause);
+    // In a `Replicated` database the other replicas follow the log.
+    let mut is_pending = tables.iter().any(|(_, table)| table.in_replicated_database);
+    let paused = |(server, table)| Change { server, table, mark, value: Some(mark.value().to_owned()) };
+    alter(run, tables.into_iter().map(paused).collect()).await?;
+    let ask = SnapshotRequest::without_parts(&run.record.names, level.to_vec());
+    while is_pending {
+        run.port.sleep(POLL_MS).await;
+        let snapshot = run.port.snapshot(&ask).await.whole()?;
+        is_pending = snapshot.among(level).iter().any(|(_, table)| !table.has(mark));
+    }
+    Ok(())
 }

@@ -205,7 +205,7 @@ async fn shards(batch: &Batch, spread: &Spread) -> Vec<ShardReport> {
             weight,
             rows: sharded().map(|it| it.rows_on(shard)).sum(),
             can_be_removed: own.is_some_and(|it| it.obstacles.is_empty()),
-            message: own.map(Emptied::message).or(unknown),
+            message: own.map(|it| format!("{}. {}", it.message(), it.remedy())).or(unknown),
         }
     }))
 }
@@ -281,18 +281,23 @@ impl Report {
             (moved > 0).then(|| format!("Moved {} of {}.", amount(moved, "table"), self.database)),
         );
         for table in self.named(State::Refused) {
-            lines.push(format!("{} cannot move: {}", table.name, table.reason));
+            // The preview above has the whole reason.
+            lines.push(format!(
+                "{} cannot move: {}",
+                table.name,
+                table.reason.lines().next().unwrap_or_default()
+            ));
             lines.extend(table.command.iter().map(|command| format!("  {command}")));
         }
         for shard in &self.shards {
             lines.push(format!(
-                "Shard {} has the weight {} and {}.",
+                "Shard {} has the weight {}, and {} in all tables.",
                 shard.shard,
                 shard.weight,
                 amount(shard.rows, "row")
             ));
         }
-        lines.extend(self.shards.iter().flat_map(|it| &it.message).map(|it| format!("Removal: {it}.")));
+        lines.extend(self.shards.iter().flat_map(|it| &it.message).map(|it| format!("Removal: {it}")));
         lines.join("\n") + "\n"
     }
 }

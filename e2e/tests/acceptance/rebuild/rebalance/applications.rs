@@ -98,8 +98,8 @@ async fn set_up_the_second_server(s: &Stage) -> Result<()> {
         .await?;
     second.sql(&format!("DROP USER publisher, {USER}")).await?;
     let script = doctor(s, &["--print-fix"]).await?;
-    expect(&script, &(script.matches("-- On ").count(), script.matches("\n--").count()), &(1, 0))?;
-    for statement in script.lines().skip(1) {
+    expect(&script, &(script.matches("-- On ").count(), script.contains(&twin(s))), &(1, true))?;
+    for statement in script.lines().filter(|line| !line.starts_with("--")) {
         second.sql(statement).await?;
     }
     let again = doctor(s, &["--print-fix"]).await?;
@@ -114,7 +114,7 @@ async fn rebalance(s: &Stage) -> Result<()> {
 
 async fn kill_during_the_second_table(s: &Stage) -> Result<()> {
     let mut command = s.database_command(&OPTIONS);
-    let mut child = command.stdout(Stdio::inherit()).stderr(Stdio::piped()).spawn().context("rebalance")?;
+    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().context("rebalance")?;
     let (mut lines, mut said) = (BufReader::new(child.stderr.take().unwrap()).lines(), String::new());
     while said.split_once("NEEDS").is_none_or(|(_, run)| run.matches("Each row of").count() < 2) {
         said += &(lines.next_line().await.context("its output")?.context(said.clone())? + "\n");

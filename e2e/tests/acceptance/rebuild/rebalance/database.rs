@@ -153,7 +153,7 @@ pub async fn obstacles(s: &mut Stage) -> Result<()> {
     is_kept(s, "queued inserts ({db}.every)").await?;
     on(s, 0, "TRUNCATE TABLE {db}.every").await?;
     for (cause, words, remedy) in [
-        ("INSERT INTO {db}.plain VALUES (1)", "tables with rows ({db}.plain)", "TRUNCATE TABLE {db}.plain"),
+        ("INSERT INTO {db}.plain VALUES (1)", "{db}.plain)", "TRUNCATE TABLE {db}.plain"),
         ("INSERT INTO {db}.log VALUES (1)", "tables with rows ({db}.log)", "TRUNCATE TABLE {db}.log"),
         (
             "INSERT INTO {db}.memory VALUES (1)",
