@@ -8,6 +8,7 @@ use crate::stage::{SOON, Stage, expect};
 use publication_e2e::error::Context;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Result, paths};
+use serde_json::json;
 use std::cell::Cell;
 use std::process::Stdio;
 use std::time::Duration;
@@ -28,8 +29,13 @@ struct Application {
 
 // proves: Y-14, X-3
 pub async fn there_and_back(s: &mut Stage, name: &str) -> Result<()> {
-    s.allow_rebalances().await?;
-    s.grant_besides("--rollups").await?;
+    s.allow_rebuilds(|cluster| {
+        cluster["spec"]["accept"]["dependents"] = json!(["MaterializedView", "Dictionary"])
+    })
+    .await?;
+    for option in ["--rebalance", "--rollups"] {
+        s.grant_besides(option).await?;
+    }
     s.weigh(&[1, 0]).await?;
     let application = Application::install(s, name).await?;
     application.write(s).await?;
