@@ -10,7 +10,7 @@ from contextlib import suppress
 import snippets
 from altinity import NAMESPACE, RECONCILED_S, Bed
 from beds import SPACE
-from kube import ROOT, check, until
+from kube import ROOT, TOOLS, check, until
 from kube import run as run_program
 
 FIRST = "chi-db-main-0-0"
@@ -195,6 +195,19 @@ def shard_filled(bed: Bed) -> list[str]:
     return [said, check_everywhere(bed, table, expected)]
 
 
+def in_the_pod(bed: Bed, command: str) -> str:
+    """Only a pod reaches every server. Gives the command's output, whatever its exit code is."""
+    pod = [str(TOOLS / "kubectl"), "-n", "publication-system", "exec", "deploy/publication-operator", "--", "/publication-operator"]
+    return subprocess.run([*pod, *command.split()[1:]], env=os.environ | bed.env, capture_output=True, text=True, check=False).stdout
+
+
+def forget_the_shard(bed: Bed) -> None:
+    seen = json.loads(until("the verdict is printed", lambda: in_the_pod(bed, f"{snippets.FORGET_A_SHARD} -o json") or None))
+    metadata = {"generateName": "verdict-", "namespace": seen["namespace"]}
+    verdict = {"apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "PublicationVerdict", "metadata": metadata, "spec": seen["spec"]}
+    bed.kubectl("create", "-f", "-", text=json.dumps(verdict))
+
+
 def shard_removed(bed: Bed) -> list[str]:
     """The commands of the guide empty the last shard, and Altinity removes it without a loss"""
     table, servers = create_table(bed, "kept"), bed.servers()
@@ -206,14 +219,14 @@ def shard_removed(bed: Bed) -> list[str]:
     wait_followed(bed)
 
     def doctor() -> str:
-        """Only a pod reaches every server."""
-        pod = ("-n", "publication-system", "exec", "deploy/publication-operator", "--", "/publication-operator")
-        return " ".join(bed.kubectl(*pod, *snippets.CHECK_A_SHARD.split()[1:]).split())
+        return " ".join(in_the_pod(bed, snippets.CHECK_A_SHARD).split())
 
     check("doctor names the table", f"shop.{table}" in doctor(), True)
     said = run_command(bed, *snippets.EMPTY_A_SHARD.split()[1:], "--yes")
     until("the shard can be removed", lambda: f"shard {len(servers)} can be removed" in doctor() or None, RECONCILED_S)
     lay_out(bed, staying)
+    bed.wait_reconciled()
+    forget_the_shard(bed)
     wait_followed(bed)
     return [said, check_everywhere(bed, table, expected)]
 

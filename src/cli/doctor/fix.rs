@@ -44,7 +44,7 @@ impl Script {
         for (server, object) in objects {
             match views::objection(object) {
                 Some(why) => {
-                    self.note(&format!("{} is missing on {server}: {why}.", sql::table(&object.name)))
+                    self.note(&format!("{} is missing on {server}: {why}.", sql::table(&object.name)));
                 }
                 None => self.add(server, &object.create_query),
             }
