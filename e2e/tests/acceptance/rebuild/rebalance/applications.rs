@@ -30,7 +30,7 @@ struct Application {
 // proves: Y-14, X-3
 pub async fn there_and_back(s: &mut Stage, name: &str) -> Result<()> {
     s.allow_rebuilds(|cluster| {
-        cluster["spec"]["accept"]["dependents"] = json!(["MaterializedView", "Dictionary"])
+        cluster["spec"]["accept"]["dependents"] = json!(["MaterializedView", "Dictionary"]);
     })
     .await?;
     for option in ["--rebalance", "--rollups"] {
