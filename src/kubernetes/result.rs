@@ -356,7 +356,8 @@ mod tests {
             assert_eq!(MUTABLE.contains(&field.as_str()), !is_immutable, "{field}");
         }
         let of_backfill = spec["properties"]["backfill"]["properties"].as_object().unwrap();
-        assert_eq!(Vec::from_iter(of_backfill.keys()), ["keepPartitions"]);
+        let mutable = of_backfill.iter().filter(|(_, schema)| !is_frozen(schema)).map(|(field, _)| field);
+        assert_eq!(Vec::from_iter(mutable), ["keepPartitions"]);
     }
 
     // proves: H-4

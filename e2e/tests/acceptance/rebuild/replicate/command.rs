@@ -43,8 +43,10 @@ pub async fn database(s: &mut Stage) -> Result<()> {
         &["some servers lack report.", "Plain tables: 4. Ready to be replicated: 2.", "Pass --yes"],
     )
     .await?;
-    let left =
-        ["replicate {db}.totals -n shop --accept RepeatedRows", "replicate {db}.ids -n shop  # a view"];
+    let left = [
+        "replicate {db}.totals -n shop --accept RepeatedRows",
+        "replicate {db}.ids -n shop --to-table ids_data",
+    ];
     s.command_says("replicate {db} --yes --max-pause 60s", 1, &left).await?;
     s.everywhere_gives("SELECT count(), (SELECT version FROM {db}.users FINAL) FROM {db}.spans", "2\t2")
         .await?;
@@ -70,22 +72,13 @@ pub async fn names_like_ours(s: &mut Stage) -> Result<()> {
     s.everywhere_gives("SELECT id FROM {db}.stg_erp__part_numbers", "7").await
 }
 
-/// Follows the steps that give the view `ids` a table. Each server has a row in it whose source row is gone.
+/// Each server has a row in the view `ids` whose source row is gone.
 async fn move_the_view(s: &Stage) -> Result<()> {
-    let words = ["without TO", "first replicate that table", "repeat that INSERT on the others"];
-    let said = s.replicate_says("ids", 1, &words).await?;
-    let between = |start: &str, end: &str| said.split_once(start).unwrap().1.split_once(end).unwrap().0;
-    s.env.cluster.sql(0, between("(1) ", ";")).await?;
-    let create_view = s.env.cluster.sql(0, between("that this prints: ", ";")).await?;
-    s.env.cluster.sql(0, &create_view).await?;
-    s.replicate_says("ids_data", 0, &[]).await?;
     s.on_first("DELETE FROM {db}.spans WHERE 1").await?;
+    s.replicate_says("ids", 1, &["without TO", "--to-table"]).await?;
+    s.replicate_says("ids --to-table ids_data", 0, &[]).await?;
     s.on_first("INSERT INTO {db}.spans VALUES (7)").await?;
-    s.command_says("backfill {db}.ids_data --yes --max-pause 60s --accept LostHistory", 0, &[]).await?;
-    let insert = format!("INSERT INTO {}", between("; INSERT INTO ", ";")).replace("<old keys>", "id < 7");
-    s.env.cluster.sql_everywhere(&insert).await?;
-    s.everywhere_gives("SELECT arraySort(groupArray(id)) FROM {db}.ids_data", "[0,1,7]").await?;
-    s.on_first("DROP VIEW {db}.ids ON CLUSTER main SYNC").await.map(drop)
+    s.everywhere_gives("SELECT arraySort(groupArray(id)) FROM {db}.ids", "[0,1,7]").await
 }
 
 /// Release 0.1.5 would write such a status without having done anything.
