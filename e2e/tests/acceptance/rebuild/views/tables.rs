@@ -29,8 +29,12 @@ pub async fn with_history(s: &mut Stage) -> Result<()> {
     let (mut running, db) = (writers(s, "events", 300).await?, &s.database);
     running.expected_errors = NO_TABLE;
     s.rebuild_command(&["backfill", "daily_view"], 1, &["--to-table daily_view_data"]).await?;
-    s.rebuild_command(&[&CONVERT[..], &["--dry-run"]].concat(), 0, &["gets the table daily", "could start"])
-        .await?;
+    s.rebuild_command(
+        &[&CONVERT[..], &["--dry-run"]].concat(),
+        0,
+        &["gets the table daily", "could get the table daily"],
+    )
+    .await?;
     s.everywhere_gives("EXISTS {db}.daily", "0").await?;
     s.rebuild_command(&CONVERT, 0, &["daily_view writes to daily on every replica", "Inserts were paused"])
         .await?;
