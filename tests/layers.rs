@@ -125,7 +125,7 @@ fn drivers_import_only_earlier_ones() {
 #[test]
 fn files_of_the_rebuild_import_only_earlier_ones() {
     let order = "progress view port stop request journal run failure reader settings pair copier query_log dictionaries tiers survey \
-                 drain creation rollups copy compare rehearsal fate repeat views conversion start audit restoring opening lift closing pause steps";
+                 drain repeat creation rollups copy compare rehearsal fate views conversion start audit restoring opening lift closing pause steps";
     assert_order(
         "protocol/src/driver/rebuild",
         "crate::driver::rebuild::",
