@@ -63,7 +63,7 @@ pub async fn under_writers(s: &mut Stage) -> Result<()> {
     s.weigh(&[]).await?;
     let writers = writers(s).await?;
     s.rebuild_command(&["rebalance", "events"], 1, &["MixedReads"]).await?;
-    let alike = format!("rebalance them too: {}.clicks", s.database);
+    let alike = format!("until they are rebalanced too: {}.clicks", s.database);
     s.rebuild_command(
         &["rebalance", "events", "--accept", "MixedReads"],
         0,
