@@ -16,7 +16,8 @@ fn ids() -> BTreeSet<&'static str> {
 /// The protocol states a rule as `- **B-7** …`. E, F and H are its tables.
 #[test]
 fn every_rule_of_the_protocol_has_one_line() {
-    let protocol = std::fs::read_to_string(root().join("docs/protocol.md")).unwrap();
+    let pages = std::fs::read_dir(root().join("docs/protocol")).unwrap();
+    let protocol = String::from_iter(pages.map(|page| std::fs::read_to_string(page.unwrap().path()).unwrap()));
     let bold = protocol.lines().filter_map(|line| Some(line.strip_prefix("- **")?.split_once("**")?.0));
     let mut stated = Vec::from_iter(bold.filter(is_id).chain(["E", "F", "H", "api"]));
     let mut listed = Vec::from_iter(all().iter().map(|rule| rule.id));

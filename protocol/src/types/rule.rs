@@ -1,4 +1,4 @@
-//! The rules of docs/protocol.md that a finding can name.
+//! The rules of docs/protocol/ that a finding can name.
 
 use super::code::ErrorCode;
 use super::finding::Finding;

@@ -2,7 +2,7 @@
 //!
 //! The controller calls [`pass`] again and again. A pass reads the rebuild's record from Keeper, does what is due, and says when to
 //! call it next. It may be dropped at any point, because the record has all that another process needs to go on. Comments cite the
-//! rules Y-1 to Y-23 of `docs/protocol.md`.
+//! rules Y-1 to Y-23 of `docs/protocol/`.
 //!
 //! # The way of a rebuild
 //!
