@@ -97,7 +97,7 @@ async fn a_reader_publishes_rebuilds_and_backfills_on_the_kept_servers() {
     assert_eq!(demo.shell("sql 'SELECT missing; SELECT 1' || echo failed", "").await, "failed\n");
     assert!(demo.shell("kubectl get publicationclusters -n platform", "").await.contains("analytics"));
     // The rebuild comes first, so that no earlier publication tells it the cluster.
-    for guide in ["rebuild", "publish-command", "backfill"] {
+    for guide in ["rebuild", "publish-command", "rollups"] {
         demo.follow(guide).await;
     }
     demo.stop(Signal::INT).await;
