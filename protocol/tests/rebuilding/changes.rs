@@ -30,6 +30,37 @@ pub fn hide_a_dropped_part(stage: Stage) -> BTreeSet<&'static str> {
     (0..16).filter_map(play).flatten().collect()
 }
 
+/// At each step of the pause, the second replica drops a part between two others, and the first follows later. Gives what the runs have met.
+pub fn drop_a_part_of_the_inner_table() -> BTreeSet<&'static str> {
+    /// No client gets to this id.
+    const FAR: u64 = 100_000;
+    let play = |steps: usize| {
+        let mut run = Run::new(Task::Conversion, 0);
+        run.objects = Objects::new(20_000, None);
+        run.ports.with(|_, servers| {
+            let table = servers.tables.on(OLD, 0);
+            table.merges_are_stopped = true;
+            for id in [FAR, FAR + 2, FAR + 4] {
+                let block = table.allocate(0);
+                table.commit(0, (0, block), &[id], true);
+                servers.clients.acknowledged.insert(id);
+            }
+        });
+        (0..STEPS).find(|_| run.step().unwrap() || run.is_in(&[Stage::Paused])).unwrap();
+        (0..steps).for_each(|_| _ = run.step().unwrap());
+        run.oracle.deleted = BTreeSet::from_iter(run.ports.with(|_, servers| {
+            let is_live = servers.behind_the_view(1) == OLD;
+            let table = is_live.then(|| servers.tables.on(OLD, 1))?;
+            let dropped = table.drop_part(FAR + 2);
+            while table.replicas[1].work() {}
+            Some(dropped)
+        })?);
+        run.changed_late = true;
+        Some(run.calm().unwrap_or_else(|why| panic!("after {steps} steps: {why}")))
+    };
+    (0..).map_while(play).flatten().collect()
+}
+
 /// As the pause begins, replaces a part by one with as many rows, and merges its partition. Gives what the runs have met.
 pub fn replace_a_part(task: Task, seeds: u64) -> BTreeSet<&'static str> {
     let play = |seed: u64| {

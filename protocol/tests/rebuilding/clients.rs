@@ -1,7 +1,8 @@
 //! The inserts of clients, on their way through the view and the queues of the Distributed table.
 
+use super::conversions::{View, Views, first_views};
 use super::table::{ATTACHED, Tables};
-use super::task::{FEEDER, NEW_QUERY, SOURCE, Task, shard_of_server};
+use super::task::{FEEDER, NEW_QUERY, SOURCE, Task, VIEW, shard_of_server};
 use crate::support::build::{OLD, TARGET};
 use crate::support::world::Inner;
 use publication_protocol::sql::marks::Mark;
@@ -56,6 +57,8 @@ pub struct Clients {
     pub idle: Option<(usize, u64)>,
     /// The query of each server whose view has got a MODIFY QUERY.
     pub queries: BTreeMap<usize, String>,
+    /// The views of each server, in a conversion.
+    pub views: Vec<Views>,
     /// An insert with a table and a query that do not belong together has passed the pause.
     pub has_mixed: bool,
     task: Task,
@@ -66,7 +69,8 @@ pub struct Clients {
 
 impl Clients {
     pub fn new(task: Task) -> Self {
-        Self { task, last_early_id: u64::MAX, ..Self::default() }
+        let views = vec![if task == Task::Conversion { first_views() } else { Views::new() }; task.servers()];
+        Self { task, views, last_early_id: u64::MAX, ..Self::default() }
     }
 
     /// Creates the view or adds the shard, once the running inserts have ended.
@@ -101,6 +105,9 @@ impl Clients {
             return;
         }
         self.ids += 1;
+        if self.task == Task::Conversion {
+            return self.begin_through_the_views(world, at, into);
+        }
         self.addressed.insert(self.ids, (at, world.replicas[at].tables[TARGET]));
         if self.passes_no_view(self.ids) && world.replicas[at].tables[TARGET] != OLD {
             return;
@@ -123,6 +130,31 @@ impl Clients {
         // Such an insert is slow to start, so that it could outlast the pause.
         let due_ms = if is_mixed && id.is_multiple_of(2) { world.now.boot_ms + 1_000 } else { 0 };
         self.inserts.push(Insert { id, at, into, writes, is_checked: false, is_mixed, block: None, due_ms });
+    }
+
+    /// An insert into the feeder runs every view that its server has now. One into the view only reaches that view's table.
+    fn begin_through_the_views(&mut self, world: &Inner, at: usize, into: &'static str) {
+        let (id, server) = (self.ids, &world.replicas[at]);
+        let views = Vec::from_iter(self.views[at].iter().filter(|(name, _)| into == FEEDER || *name == VIEW));
+        let write = |view: &View| server.tables.get(view.table()).copied().map(Write::Table);
+        let of_source = (into == FEEDER).then_some(Some(Write::Table(SOURCE)));
+        let Some(writes) = of_source.into_iter().chain(views.iter().map(|(_, view)| write(view))).collect()
+        else {
+            self.was_refused = true;
+            return;
+        };
+        // An insert that has found several views is slow to start, so that it could outlast the pause.
+        let due_ms = if views.len() > 1 && id.is_multiple_of(2) { world.now.boot_ms + 1_000 } else { 0 };
+        self.inserts.push(Insert {
+            id,
+            at,
+            into,
+            writes,
+            is_checked: false,
+            is_mixed: false,
+            block: None,
+            due_ms,
+        });
     }
 
     pub fn has_new_query(&self, at: usize) -> bool {

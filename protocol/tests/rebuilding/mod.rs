@@ -4,6 +4,7 @@
 
 mod changes;
 mod clients;
+mod conversions;
 mod copies;
 mod operator;
 mod oracle;
@@ -62,6 +63,25 @@ fn a_view_change_asks_before_it_drops_a_row_that_its_source_has_lost() {
             "{stage:?}"
         );
     }
+}
+
+// proves: Y-23
+#[test]
+fn seeded_conversions_leave_one_view_with_each_row_once() {
+    run::play(Task::Conversion, number("SEEDS").map_or(30, |seeds| seeds.div_ceil(4)));
+}
+
+// proves: Y-23
+#[test]
+fn a_conversion_follows_or_reports_a_dropped_part() {
+    let met = changes::drop_a_part_of_the_inner_table();
+    assert!(met.contains("switched") && met.contains("failed audit"), "{met:?}");
+}
+
+// proves: Y-7, Y-23
+#[test]
+fn a_conversion_survives_a_crash_at_each_step() {
+    run::crash_at_each_step(Task::Conversion, 0, if number("SEEDS").is_some() { 1 } else { 40 });
 }
 
 // proves: Y-14, Y-15

@@ -1,9 +1,10 @@
 //! An operator process: the controllers of the TableRebuild and of its publication, as far as they choose the next pass.
 
 use super::port::Ports;
-use super::task::{NEW_QUERY, Task};
+use super::task::{NEW_QUERY, Task, VIEW};
 use super::workload::WORKLOAD;
 use crate::support::build;
+use crate::support::facts::table;
 use crate::support::repairing::Reader;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::rights::DatabaseScope;
@@ -120,7 +121,7 @@ impl Objects {
                 (task == Task::ViewChange).then(|| WantedQuery { view: None, query: NEW_QUERY.into() }),
             ),
             undoes_queries: false,
-            inner_view: None,
+            inner_view: (task == Task::Conversion).then(|| table("db", VIEW)),
             databases: vec![DatabaseScope::Name("db".into())],
             dropped_columns: Vec::new(),
             accepted: self.accepted.clone(),
@@ -130,7 +131,7 @@ impl Objects {
             only_compares: self.only_compares,
             threshold_halvings: 0,
             workload: (task == Task::HeldRebuild).then(|| WORKLOAD.to_owned()),
-            definition: None,
+            definition: (task == Task::Conversion).then(Default::default),
             flow: task.flow(),
         }
     }
@@ -206,7 +207,7 @@ impl Operator {
                 Report::Over => objects.is_over = true,
                 _ => panic!("{report:?}"),
             }
-            if self.rebuild.memory.view.record.is_some() {
+            if self.rebuild.memory.view.record.is_some() && ports.task != Task::Conversion {
                 objects.readiness.get_or_insert_with(|| Readiness::of(None, None));
             }
             objects.said = Some(report);

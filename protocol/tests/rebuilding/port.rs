@@ -5,7 +5,7 @@ use super::queries::Query;
 use super::servers::{Servers, number_of};
 use super::table::{Replica, hash};
 use super::task::{DISTRIBUTED, FEEDER, SOURCE, Task, VIEW, distributed, shard_of_server};
-use crate::support::build::{self, OLD, TARGET};
+use crate::support::build::{self, NEW, OLD, TARGET};
 use crate::support::facts::table;
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::{Worker, give_way};
@@ -108,6 +108,8 @@ impl Ports {
                             | Statement::Reset { .. }
                             | Statement::Workload(_)
                             | Statement::ModifyQuery { .. }
+                            | Statement::Link { .. }
+                            | Statement::Create(_)
                     );
                     let latest_ms = if is_alter { order.by_ms + ALTER_LATE_MS_MAX } else { u64::MAX };
                     servers.late.push((due_ms.min(latest_ms), at, order.clone()));
@@ -157,10 +159,11 @@ fn shown((name, number): (&str, u64), shard: usize, ttl: &str, replica: &Replica
         "ReplicatedMergeTree('/{shard}/{number}', 'r') ORDER BY id {ttl}SETTINGS index_granularity = 8{}",
         String::from_iter(settings)
     );
+    let quoted = if name.starts_with('.') { &format!("`{name}`") } else { name };
     let mut shown = Table {
         uuid: number.to_string(),
         engine: "ReplicatedMergeTree".into(),
-        create_query: format!("CREATE TABLE db.{name} (`id` UInt64) ENGINE = {engine_full}"),
+        create_query: format!("CREATE TABLE db.{quoted} (`id` UInt64) ENGINE = {engine_full}"),
         engine_full,
         keeper_path: Some(format!("/{shard}/{number}")),
         parts: Parts { mutating: replica.is_mutating(), ..Parts::default() },
@@ -214,6 +217,10 @@ impl FakeCatalog for Ports {
             }
             its.forwarders = self.task.forwarders();
             its.triggers.push((table("db", FEEDER), table("db", VIEW)));
+            for (name, view) in &servers.clients.views[at] {
+                its.forwarders.push(view.forwarder(name));
+                its.triggers.extend((name != VIEW).then(|| (table("db", FEEDER), table("db", name))));
+            }
             its.holding.extend(
                 servers.clients.queued.iter().any(|it| it.at == at).then(|| table("db", DISTRIBUTED)),
             );
@@ -248,6 +255,7 @@ impl FakeCatalog for Ports {
                     let elements = format!("UInt64{}", stored.index);
                     table.create_query = table.create_query.replace("UInt64", &elements) + stored.comment;
                     adapt_table(self.task, number, at, &mut table);
+                    table.uuid = servers.created_uuid.clone().filter(|_| number == NEW).unwrap_or(table.uuid);
                     table
                 });
             let mut passing = self.task.passing_tables();
@@ -255,6 +263,7 @@ impl FakeCatalog for Ports {
                 let (start, _) = passing[0].create_query.split_once("SELECT").unwrap();
                 passing[0].create_query = format!("{start}{query}");
             }
+            passing.extend(servers.clients.views[at].iter().map(|(name, view)| view.shown(name)));
             let tables = stored.chain(passing.into_iter().filter(|it| is_asked(&it.name.table)));
             let running =
                 servers.copies.iter().filter(|(_, copy)| copy.runs_on(at)).map(|(id, _)| (id.clone(), 0));
@@ -432,8 +441,8 @@ impl Tables for Ports {
         }])
     }
 
-    async fn mentions(&self, tables: &[TableName]) -> Result<Vec<String>, Finding> {
-        panic!("{tables:?} are no inner tables")
+    async fn mentions(&self, _: &[TableName]) -> Result<Vec<String>, Finding> {
+        Ok(Vec::new())
     }
 
     async fn merges(&self, tables: &[TableName]) -> Result<Merges, Finding> {

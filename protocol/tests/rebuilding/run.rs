@@ -1,12 +1,13 @@
 //! One seeded run: clients that insert and delete, merges, two operators that crash or hang, servers that restart, and
 //! statements that are lost or late. Then calm, in which the rebuild must end with each row once and no table paused.
 
+use super::conversions::INNER;
 use super::operator::{Abandoning, Objects, Operator, key};
 use super::oracle::{Oracle, check_history, check_the_alarm};
 use super::port::Ports;
 use super::servers::Servers;
 use super::table::{PARTITIONS, REPLICAS, Tables, hash};
-use super::task::{DISTRIBUTED, FEEDER, SOURCE, Task};
+use super::task::{DISTRIBUTED, FEEDER, SOURCE, Task, VIEW};
 use crate::support::build::{NEW, OLD, TARGET};
 use crate::support::many_runs::on_every_core;
 use crate::support::ports::Worker;
@@ -113,7 +114,12 @@ impl Run {
             world.others = [key(), turn_key()].map(|key| (key, Vec::new())).into();
             world.shards = task.shards();
             world.execution = Execution::Manual;
-            world.replicas.iter_mut().for_each(|server| _ = server.tables.insert(FEEDER.into(), SOURCE));
+            for server in &mut world.replicas {
+                if task == Task::Conversion {
+                    server.tables = [(INNER.to_owned(), OLD)].into();
+                }
+                server.tables.insert(FEEDER.into(), SOURCE);
+            }
         });
         run.with_faults(0);
         (0..1_000).for_each(|_| run.servers_work());
@@ -154,6 +160,7 @@ impl Run {
         let into = match (task, number) {
             (Task::Rebuild | Task::HeldRebuild | Task::Union | Task::ShardedUnion, OLD) => TARGET,
             (Task::Rebalance, OLD) => DISTRIBUTED,
+            (Task::Conversion, OLD) => VIEW,
             _ => FEEDER,
         };
         self.ports.worker.world.advance(rng.random_range(0..4));
@@ -225,7 +232,7 @@ impl Run {
             self.is_in(&[Stage::Sealed, Stage::Lifting]) || (is_drop && self.is_in(&[Stage::Paused]));
         let (rng, task) = (&mut self.rng, self.ports.task);
         let ids = self.ports.with(|world, servers| {
-            let is_old = world.replicas[at].up && world.replicas[at].tables[TARGET] == OLD;
+            let is_old = world.replicas[at].up && live_table(task, world, servers, at) == OLD;
             let table = servers.tables.on(task.copied(), at);
             let id = table.committed.ids(None).into_iter().rfind(|_| is_old && rng.random_ratio(1, 8))?;
             if is_drop {
@@ -234,6 +241,8 @@ impl Run {
             table.delete(&format!("id = {id}"), [id].into());
             Some(vec![id])
         });
+        // The link of a conversion comes before the record says so.
+        let is_late = is_late || (task == Task::Conversion && self.is_in(&[Stage::Paused]));
         self.changed_late |= is_late && ids.is_some() && !task.is_backfill();
         self.oracle.deleted.extend(ids.iter().flatten());
         self.oracle.deleted_in_the_pause.extend(ids.iter().flatten());
@@ -293,7 +302,14 @@ impl Run {
         // The first write may arrive after the object is gone. It has touched no table, and the next rebuild takes the row.
         let record = self.stored().filter(|record| record.stage != Stage::Pending);
         let has_stray_mutation = self.ports.with(|_, servers| servers.has_stray_mutation);
+        let is_converted = self.ports.task == Task::Conversion
+            && self.ports.with(|_, servers| servers.behind_the_view(0) == NEW);
         let (ending, table) = match record.as_ref().map(|record| &record.ending) {
+            Some(Some(Ending::Unchanged)) if is_converted => ("switched", NEW),
+            Some(Some(Ending::Cancelled)) if is_converted && self.objects.wish == Wish::Cancel => {
+                ("switched", NEW)
+            }
+            Some(Some(Ending::Failed { .. })) if is_converted && self.changed_late => ("failed audit", NEW),
             Some(Some(Ending::Switched { late_rows: None, .. })) => ("switched", NEW),
             Some(Some(Ending::Switched { .. })) if self.changed_late => ("failed audit", NEW),
             Some(Some(Ending::Switched { late_rows: Some(0), .. })) if has_stray_mutation => {
@@ -313,8 +329,8 @@ impl Run {
                 let sent = servers.clients.send_queued(world, &mut servers.tables, at, u64::MAX);
                 sent.map_err(|code| format!("{ending}, and a queued insert gets error {code}"))?;
             }
-            for (at, replica) in world.replicas.iter().enumerate().take(task.servers()) {
-                if replica.tables[TARGET] != table {
+            for at in 0..task.servers() {
+                if live_table(task, world, servers, at) != table {
                     return Err(format!("{ending}, and server {at} serves the other table"));
                 }
                 if task == Task::ViewChange && servers.clients.has_new_query(at) != (table == NEW) {
@@ -329,14 +345,20 @@ impl Run {
                     let checked = self.oracle.check_rows(servers, OLD, at, false);
                     checked.map_err(|why| format!("{ending}, and in its retained copy {why}"))?;
                 }
-                if has_failed_audit
+                if task == Task::Conversion {
+                    if !has_failed_audit {
+                        servers.check_leftovers(world, at).map_err(|why| format!("{ending}, and {why}"))?;
+                    }
+                } else if has_failed_audit
                     && servers.tables.replica_mut(OLD, at).settings.remove(&Mark::Numbering).is_none()
                 {
                     return Err("the old table can expire after a failed audit".to_owned());
                 }
                 for number in Tables::NUMBERS {
                     let settings = &servers.tables.replica(number, at).settings;
-                    if *settings != self.own {
+                    let is_dropped = task == Task::Conversion
+                        && !world.replicas[at].tables.values().any(|own| *own == number);
+                    if *settings != self.own && !is_dropped {
                         return Err(format!("{ending}, and table {number} is left with {settings:?}"));
                     }
                 }
@@ -351,6 +373,11 @@ impl Run {
             Ok(servers.reached.clone())
         })
     }
+}
+
+/// The table that readers get on this server.
+fn live_table(task: Task, world: &Inner, servers: &Servers, at: usize) -> u64 {
+    if task == Task::Conversion { servers.behind_the_view(at) } else { world.replicas[at].tables[TARGET] }
 }
 
 /// What the run has met, or the first violation.
@@ -368,15 +395,23 @@ fn run(task: Task, seed: u64) -> Result<BTreeSet<&'static str>, String> {
 }
 
 fn reachable(task: Task) -> BTreeSet<&'static str> {
-    let common = ["switched", "cancelled", "backed out", "copied again", "sliced", "late statement"];
+    let common = ["switched", "cancelled", "backed out", "late statement"];
+    let of_a_copy = ["copied again", "sliced"].into_iter().filter(|_| task != Task::Conversion);
     let own: &[&str] = match task {
         Task::Rebuild | Task::HeldRebuild => &["failed audit", "repeated delete"],
         Task::Backfill | Task::ViewChange => &["lost history", "kept history"],
         Task::ForwardedBackfill => &["lost history", "kept history", "flushed"],
+        Task::Conversion => &["failed audit"],
         Task::Rebalance => &["failed audit", "flushed"],
         Task::Union | Task::ShardedUnion => &["failed audit", "further copy"],
     };
-    common.iter().chain(own).copied().chain((task != Task::HeldRebuild).then_some("refused insert")).collect()
+    common
+        .iter()
+        .chain(own)
+        .copied()
+        .chain(of_a_copy)
+        .chain((task != Task::HeldRebuild).then_some("refused insert"))
+        .collect()
 }
 
 /// Plays so many seeds, and fails unless all hold.

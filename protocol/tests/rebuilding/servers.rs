@@ -57,6 +57,8 @@ pub struct Servers {
     pub late: Vec<(u64, usize, Order)>,
     /// A DELETE for the candidate has arrived after its deadline and the EXCHANGE, and left the old table an empty mutation.
     pub has_stray_mutation: bool,
+    /// The UUID of the table that a conversion has created.
+    pub created_uuid: Option<String>,
     pub violation: Option<String>,
     pub reached: BTreeSet<&'static str>,
     task: Task,
@@ -74,11 +76,11 @@ impl Servers {
     }
 
     /// A statement finds its tables by name when it arrives. A copy goes on in [`Self::copy_on`].
-    pub fn execute(&mut self, world: &Inner, at: usize, order: &Order) -> LocalOutcome {
+    pub fn execute(&mut self, world: &mut Inner, at: usize, order: &Order) -> LocalOutcome {
         self.try_to_execute(world, at, order).map_or_else(LocalOutcome::Failed, |()| LocalOutcome::Done)
     }
 
-    fn try_to_execute(&mut self, world: &Inner, at: usize, order: &Order) -> Result<(), u32> {
+    fn try_to_execute(&mut self, world: &mut Inner, at: usize, order: &Order) -> Result<(), u32> {
         let in_time = |until_seconds: &u64| world.now.wall_ms / 1_000 <= *until_seconds;
         match &order.statement {
             Statement::Set { table, mark, value } => {
@@ -117,10 +119,14 @@ impl Servers {
                 self.clients.send_queued(world, &mut self.tables, at, u64::MAX)?;
             }
             Statement::Workload(definition) => self.workloads[at].define(definition),
-            Statement::Create(_) | Statement::Drop(_) => panic!("the author owns the candidate"),
             Statement::ModifyQuery { query, .. } => drop(self.clients.queries.insert(at, query.clone())),
-            Statement::Link { .. } | Statement::Exchange(..) | Statement::Rename { .. } => {
-                panic!("the view has TO")
+            Statement::Create(_)
+            | Statement::Drop(_)
+            | Statement::Link { .. }
+            | Statement::Exchange(..)
+            | Statement::Rename { .. } => {
+                assert_eq!(self.task, Task::Conversion, "the author owns the candidate, and the view has TO");
+                self.convert(world, at, &order.statement)?;
             }
             Statement::Fill { .. } => panic!("a rebuild computes no rollup"),
             Statement::Move { .. } => panic!("the servers have one disk"),

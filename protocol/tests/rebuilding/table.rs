@@ -185,6 +185,7 @@ pub struct Table {
     pub index: &'static str,
     /// All its partitions draw their block numbers from one counter, and an insert draws only as it commits.
     pub is_plain: bool,
+    pub merges_are_stopped: bool,
     next_block: [u64; PARTITIONS],
 }
 
@@ -225,12 +226,26 @@ impl Table {
         let own = self.committed.parts.iter().filter(|part| part.partition == partition);
         let all: BTreeSet<(u64, u64)> = own.map(|part| part.blocks).collect();
         let Some((first, last)) = all.iter().nth_back(1).zip(all.last()) else { return };
-        if !self.replicas[at % REPLICAS].has(Mark::Hold)
+        if !self.merges_are_stopped
+            && !self.replicas[at % REPLICAS].has(Mark::Hold)
             && self.uncommitted.range((partition, first.0)..(partition, last.1)).next().is_none()
         {
             let numbered = self.replicas[at % REPLICAS].has(Mark::Numbering);
             self.log(&Entry::Merge { partition, blocks: (first.0, last.1), numbered });
         }
+    }
+
+    /// Gives a partition those of these parts that belong in it, in place of its own. The statement waits for its own replica.
+    pub fn replace(&mut self, at: usize, partition: usize, parts: &[Part]) {
+        let blocks = (0, self.draw(partition));
+        self.log(&Entry::Drop(Part { partition, blocks, mutation: 0, rows: Vec::new() }));
+        let mut parts = Vec::from_iter(parts.iter().filter(|part| part.partition == partition));
+        parts.sort_by_key(|part| part.blocks);
+        for part in parts {
+            let block = self.draw(partition);
+            self.log(&Entry::Get(Part { blocks: (block, block), mutation: 0, ..part.clone() }));
+        }
+        while self.replicas[at % REPLICAS].work() {}
     }
 
     /// Drops the part that has this row, and gives the ids of all its rows.

@@ -35,6 +35,8 @@ pub enum Task {
     ForwardedBackfill,
     /// A backfill that gives the view another query for the same rows.
     ViewChange,
+    /// The view has no `TO`, and gets the target as its table.
+    Conversion,
     /// The second shard is younger than some rows, and than some queued inserts.
     Rebalance,
     /// Each replica has its own plain copy of the target, with its own clients.
@@ -69,7 +71,7 @@ impl Task {
     /// The number of replicas of each shard, if the tables have another UUID on each server.
     pub fn shards(self) -> Option<&'static [u32]> {
         match self {
-            Self::Rebuild | Self::HeldRebuild | Self::Backfill | Self::ViewChange => None,
+            Self::Rebuild | Self::HeldRebuild | Self::Backfill | Self::ViewChange | Self::Conversion => None,
             Self::Union => Some(ONE_SHARD),
             Self::ForwardedBackfill | Self::Rebalance | Self::ShardedUnion => Some(TWO_SHARDS),
         }
@@ -79,9 +81,9 @@ impl Task {
         self.shards().unwrap_or(ONE_SHARD).iter().sum::<u32>() as usize
     }
 
-    /// The candidate of a union has the target's partition key.
+    /// The new table of a union or a conversion has the partition key of the old one.
     pub fn partition_of(self, table: u64, id: u64) -> usize {
-        partition_of(if self.is_union() { OLD } else { table }, id)
+        partition_of(if self.is_union() || self == Self::Conversion { OLD } else { table }, id)
     }
 
     /// The table whose rows are copied.
@@ -101,7 +103,7 @@ impl Task {
 
     pub fn flow(self) -> Flow<BTreeSet<String>, TableName> {
         match self {
-            Self::Rebuild | Self::HeldRebuild => Flow::PLAIN,
+            Self::Rebuild | Self::HeldRebuild | Self::Conversion => Flow::PLAIN,
             Self::Backfill | Self::ForwardedBackfill | Self::ViewChange => {
                 Flow { origin: Origin::Views(BTreeSet::new()), ..Flow::PLAIN }
             }
@@ -112,8 +114,11 @@ impl Task {
         }
     }
 
-    /// The tables that store no rows.
+    /// The tables that store no rows. The views of a conversion differ between the servers, so they are not among them.
     pub fn passing_tables(self) -> Vec<Table> {
+        if self == Self::Conversion {
+            return Vec::new();
+        }
         let to = if self.is_sharded() { DISTRIBUTED } else { TARGET };
         let filter = if self.is_backfill() { &format!(" WHERE (id % {FILTERED}) != 0") } else { "" };
         let view = Table {

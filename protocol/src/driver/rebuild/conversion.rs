@@ -15,7 +15,7 @@ use crate::observation::rebuild::{Both, Server, SnapshotRequest, Table, TableSna
 use crate::rebuild::candidate::redesign::shape_of;
 use crate::rebuild::table::query::text_of;
 use crate::rebuild::variants::conversion::{Role, SPARES, Unlinked, definition, inner_name, refused, spares};
-use crate::record::rebuild::Conversion;
+use crate::record::rebuild::{Conversion, Linked};
 use crate::sql::parse::TableName;
 use crate::sql::table::view::Security;
 use crate::types::code::ErrorCode;
@@ -184,18 +184,29 @@ pub(super) async fn until_linked(
         other => other,
     })?;
     *doing = "linking the partitions";
-    sync(port, inner_tables(&conversion.view, &survey.snapshot)?).await?;
     let ask = with_views(&run.record, SnapshotRequest::of(&run.record.names));
-    let mut snapshot = port.snapshot(&ask).await.whole()?;
-    while !link(run, conversion, &snapshot).await? {
-        snapshot = port.snapshot(&ask).await.whole()?;
+    loop {
+        sync(port, inner_tables(&conversion.view, &survey.snapshot)?).await?;
+        let snapshot = port.snapshot(&ask).await.whole()?;
+        if !link(run, conversion, &snapshot).await? {
+            continue;
+        }
+        *doing = "waiting for the replicas";
+        let firsts = pairs(&run.record.names, conversion, &snapshot)?;
+        // Another replica may show a DROP PART that the first has yet to run.
+        let agrees = |(server, inner): &(&Server, &Table)| {
+            let mut own =
+                firsts.iter().filter(|(first, tables)| first.group_of(tables.old) == server.group_of(inner));
+            own.all(|(_, tables)| Linked::of(&tables.old.parts).holds_for(&inner.parts))
+        };
+        if inner_tables(&conversion.view, &snapshot)?.iter().all(agrees) {
+            sync(port, snapshot.among(&[table])).await?;
+            let linked = firsts.iter().map(|(_, tables)| Linked::of(&tables.old.parts)).collect();
+            run.record.conversion = Some(Conversion { linked: Some(linked), ..conversion.clone() });
+            return Ok(());
+        }
+        port.sleep(POLL_MS).await;
     }
-    *doing = "waiting for the replicas";
-    sync(port, snapshot.among(&[table])).await?;
-    let versions =
-        inner_tables(&conversion.view, &snapshot)?.into_iter().map(|(_, inner)| inner.parts.version(false));
-    run.record.conversion = Some(Conversion { linked: Some(versions.collect()), ..conversion.clone() });
-    Ok(())
 }
 
 /// Returns when every server has the spares, with the live view's query and security, and has shown that it can exchange two views.

@@ -204,9 +204,7 @@ fn conversion_moves<'s>(
     let (table, mut due) = (SnapshotRequest::of(&run.record.names).target, Due::default());
     // A pause does not stop a DELETE or an ATTACH.
     let inner_tables = snapshot.among(&run.record.feeding_levels().pop().unwrap_or_default());
-    let has_changed = |inner: &&Table| {
-        inner.parts.mutating || linked.iter().all(|versions| !versions.contains(&inner.parts.version(false)))
-    };
+    let has_changed = |inner: &&Table| !linked.iter().flatten().any(|state| state.holds_for(&inner.parts));
     let changed = inner_tables.iter().map(|(_, inner)| *inner).filter(has_changed);
     let changed = BTreeSet::from_iter(changed.map(|inner| inner.name.clone()));
     let leaders = leaders(snapshot, view);

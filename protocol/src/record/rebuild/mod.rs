@@ -12,7 +12,7 @@ pub use flow::{Destination, Flow, Origin};
 pub(crate) use flow::{Route, StoredSharding, StoredViews};
 pub(crate) use group::{Bulk, Checkpoint, ExpiringPart, Group, Open, Proved, Seal, Sliced, Tail, Watermark};
 pub use views::WantedQuery;
-pub(crate) use views::{Conversion, QueryChange};
+pub(crate) use views::{Conversion, Linked, QueryChange};
 
 use super::{Owner, RawRow};
 use crate::observation::parts::Ends;

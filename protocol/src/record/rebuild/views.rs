@@ -1,10 +1,10 @@
 //! What the record stores of a change to a materialized view, so that any process can finish it without the object (Y-22, Y-23).
 
 use super::Creation;
+use crate::observation::parts::Parts;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 /// The query that a view is to get, as its author has written it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -33,6 +33,27 @@ pub(crate) struct Conversion {
     pub(crate) view: TableName,
     /// The target, which is created like the inner table.
     pub(crate) table: Creation,
-    /// The versions of the inner table's parts on all servers, once the target has those parts. From then on there is no way back.
-    pub(crate) linked: Option<BTreeSet<Digest>>,
+    /// The inner table of each replica group, once the target has its parts. From then on there is no way back.
+    pub(crate) linked: Option<Vec<Linked>>,
+}
+
+/// The state in which the parts of an inner table were linked.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Linked {
+    version: Digest,
+    /// The version misses a dropped part between two others, which raises this number.
+    gaps: u64,
+}
+
+impl Linked {
+    pub(crate) fn of(parts: &Parts) -> Self {
+        Self { version: parts.version(false), gaps: parts.gaps().iter().sum() }
+    }
+
+    /// Whether only merges have happened since.
+    pub(crate) fn holds_for(&self, parts: &Parts) -> bool {
+        let now = Self::of(parts);
+        !parts.mutating && now.version == self.version && now.gaps <= self.gaps
+    }
 }
