@@ -6,6 +6,7 @@
 mod case;
 mod looks;
 mod reader;
+mod seeds;
 mod selection;
 mod shapes;
 mod stage;

@@ -26,8 +26,6 @@ mod trial;
 mod views;
 mod writers;
 
-pub use model::chosen_seeds;
-
 use crate::case::{Case, case};
 use crate::commands::cli;
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};

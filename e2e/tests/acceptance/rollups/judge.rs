@@ -4,21 +4,19 @@
 use super::schema::{ALL, DAYS, Rollup, Schema, partition};
 use super::{delete, outcome};
 use crate::looks::text;
-use crate::rebuild::chosen_seeds;
+use crate::seeds::play_share;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::Publication;
 use publication_e2e::proxy::{Fault, Rule};
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-const KINDS_OF_CLUSTER: u64 = 4;
-const IN_A_REPLICATED_DATABASE: u64 = 3;
 /// An insert may have to wait for the operator, which is held.
 const HEAD_START: Duration = Duration::from_millis(500);
 
@@ -34,19 +32,7 @@ enum Event {
 
 // proves: Z-1, Z-2, Z-3, Z-5, Z-6, Z-7
 pub async fn seeds(s: &mut Stage, kind: u64) -> Result<()> {
-    for seed in
-        chosen_seeds("ROLLUP_SEEDS", "0..4")?.into_iter().filter(|seed| seed % KINDS_OF_CLUSTER == kind)
-    {
-        s.next().await?;
-        if kind == IN_A_REPLICATED_DATABASE {
-            s.replicated_database().await?;
-        }
-        let mut story = Vec::new();
-        let played = play(s, &mut StdRng::seed_from_u64(seed), &mut story).await;
-        eprintln!("seed {seed}: {}", story.join("; "));
-        played.context(format!("seed {seed}"))?;
-    }
-    Ok(())
+    play_share(s, "ROLLUP_SEEDS", kind, play).await
 }
 
 fn draw_rollups(random: &mut StdRng) -> Vec<Rollup> {

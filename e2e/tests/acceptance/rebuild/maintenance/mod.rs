@@ -9,9 +9,9 @@ mod scenario;
 mod tables;
 mod writer;
 
-use super::model::chosen_seeds;
 use super::trial::play_all;
 use crate::case::{Case, case};
+use crate::seeds::chosen_seeds;
 use crate::shapes::{ONE_SERVER, TWO_BY_ONE, UNEVEN};
 use crate::stage::Stage;
 use publication_e2e::proxy::FaultProxy;

@@ -11,6 +11,7 @@ mod theme;
 use super::PAUSED;
 use super::bed::LONG;
 use super::trial::{Table, Trial, error_names, has_outcome, play_all, same_rows};
+use crate::seeds::chosen_seeds;
 use crate::stage::{Stage, expect};
 use change::Change;
 use definition::{Definition, EXPIRED_DAY, Row};
@@ -37,23 +38,6 @@ pub async fn seeds(s: &mut Stage) -> Result<()> {
         scenario.play(trial).await.map_err(|error| Error::other(error.to_string(), &scenario))
     })
     .await
-}
-
-pub fn chosen_seeds(variable: &str, default: &str) -> Result<Vec<u64>> {
-    let seeds = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
-    let seeds: Option<Vec<_>> = seeds.split(',').map(parse_seeds).collect();
-    Ok(seeds
-        .context(format!("{variable} has ranges or seeds, such as 1..201 or 6,10"))?
-        .into_iter()
-        .flatten()
-        .collect())
-}
-
-fn parse_seeds(text: &str) -> Option<std::ops::Range<u64>> {
-    match text.split_once("..") {
-        Some((first, end)) => Some(first.parse().ok()?..end.parse().ok()?),
-        None => text.parse().ok().map(|seed| seed..seed + 1),
-    }
 }
 
 struct Scenario {

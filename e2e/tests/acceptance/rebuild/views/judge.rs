@@ -3,23 +3,22 @@
 
 use super::{BY_COHORT, FILTERED, PLAIN, WITH_COHORT, WITH_USERS, apply, ends, with_to, without_to, writers};
 use crate::rebuild::kills::{Victim, kill_while_held};
-use crate::rebuild::{DISPATCH, PAUSED, SEALED, chosen_seeds, on};
+use crate::rebuild::{DISPATCH, PAUSED, SEALED, on};
+use crate::seeds::play_share;
 use crate::stage::{Stage, expect};
 use publication_e2e::error::Context;
 use publication_e2e::proxy::Fault;
 use publication_e2e::proxy::StatementKind::{self, Alter, Create, Drop, Exchange, Insert, Rename, Update};
 use publication_e2e::{Error, Result};
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-const KINDS_OF_CLUSTER: u64 = 4;
-const IN_A_REPLICATED_DATABASE: u64 = 3;
 /// A server may be down or read-only. While the old view is dropped, an insert can also miss its inner table.
 const WHILE_A_VIEW_GOES: &[Option<i32>] = &[None, Some(242), Some(60), Some(218)];
 
@@ -53,18 +52,7 @@ const OF_A_CONVERSION: [Moment; 10] = [
 
 // proves: Y-22, Y-23
 pub async fn seeds(s: &mut Stage, kind: u64) -> Result<()> {
-    for seed in chosen_seeds("VIEW_SEEDS", "0..4")?.into_iter().filter(|seed| seed % KINDS_OF_CLUSTER == kind)
-    {
-        s.next().await?;
-        if kind == IN_A_REPLICATED_DATABASE {
-            s.replicated_database().await?;
-        }
-        let mut story = Vec::new();
-        let played = play(s, &mut StdRng::seed_from_u64(seed), &mut story).await;
-        eprintln!("seed {seed}: {}", story.join("; "));
-        played.context(format!("seed {seed}"))?;
-    }
-    Ok(())
+    play_share(s, "VIEW_SEEDS", kind, play).await
 }
 
 async fn play(s: &mut Stage, random: &mut StdRng, story: &mut Vec<String>) -> Result<()> {
