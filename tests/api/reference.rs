@@ -1,7 +1,7 @@
 //! docs/reference/api.md is what the types of `src/api` promise, for people. `make crds` writes it anew.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use crate::docs::generated::assert_page_is;
+use crate::docs::generated::{assert_page_is, without_rule_ids};
 use publication_operator::api;
 use serde_json::Value;
 use std::fmt::Write;
@@ -134,5 +134,5 @@ fn page() -> String {
 
 #[test]
 fn the_reference_is_generated_from_the_types() {
-    assert_page_is("api.md", &page());
+    assert_page_is("api.md", &without_rule_ids(&page()));
 }

@@ -14,6 +14,19 @@ pub fn assert_page_is(name: &str, text: &str) {
     assert!(found == text, "docs/reference/{name} is stale: run `make crds`");
 }
 
+/// Leaves out each ` (B-9)`, because the rules of the protocol are for contributors.
+pub fn without_rule_ids(text: &str) -> String {
+    let mut pieces = text.split(" (");
+    let mut kept = pieces.next().unwrap().to_owned();
+    for piece in pieces {
+        match piece.split_once(')').filter(|(id, _)| super::rules::is_id(id)) {
+            Some((_, rest)) => kept += rest,
+            None => kept += &format!(" ({piece}"),
+        }
+    }
+    kept
+}
+
 /// What the binary prints, without spaces at the ends of lines. It gets no variables, because the help shows their values.
 pub fn printed(args: &[&str]) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_publication-operator"));

@@ -1,6 +1,6 @@
 //! docs/reference/grants.md is what `grants` prints for each feature. `make crds` writes it anew.
 
-use super::generated::{assert_page_is, printed};
+use super::generated::{assert_page_is, printed, without_rule_ids};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
@@ -11,7 +11,7 @@ Generated from the output of `publication-operator grants` by `make crds`. Do no
 
 Run [`grants`](cli.md#grants) to get these statements with your own names. In this example, authors publish in the
 database `shop`, and the control database is `publication`. The operator's user is `publisher`, the `checkUser` is
-`checker`, and the `rebuildUser` is `rebuilder`. An id such as B-9 names the [rule](rules.md) that needs the grant.
+`checker`, and the `rebuildUser` is `rebuilder`.
 
 Every PublicationCluster needs the first section. Each later section shows what one field of the PublicationCluster,
 or one option of `grants`, adds. Keep the `SHOW` grants on `*.*`. With narrower ones, ClickHouse hides views and
@@ -111,5 +111,5 @@ fn the_page_is_generated_from_the_command() {
             page += &section(&heading, &with_field, &grants(Some(field), &[option]));
         }
     }
-    assert_page_is("grants.md", &page);
+    assert_page_is("grants.md", &without_rule_ids(&page));
 }

@@ -17,7 +17,8 @@ fn ids() -> BTreeSet<&'static str> {
 #[test]
 fn every_rule_of_the_protocol_has_one_line() {
     let pages = std::fs::read_dir(root().join("docs/protocol")).unwrap();
-    let protocol = String::from_iter(pages.map(|page| std::fs::read_to_string(page.unwrap().path()).unwrap()));
+    let protocol =
+        String::from_iter(pages.map(|page| std::fs::read_to_string(page.unwrap().path()).unwrap()));
     let bold = protocol.lines().filter_map(|line| Some(line.strip_prefix("- **")?.split_once("**")?.0));
     let mut stated = Vec::from_iter(bold.filter(is_id).chain(["E", "F", "H", "api"]));
     let mut listed = Vec::from_iter(all().iter().map(|rule| rule.id));
@@ -28,7 +29,7 @@ fn every_rule_of_the_protocol_has_one_line() {
 }
 
 /// Whether it looks like `B-7`.
-fn is_id(text: &&str) -> bool {
+pub fn is_id(text: &&str) -> bool {
     let (section, number) = text.split_once('-').unwrap_or((text, ""));
     section.len() == 1
         && section.chars().all(|c| c.is_ascii_uppercase())

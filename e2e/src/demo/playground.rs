@@ -96,8 +96,9 @@ pub fn explain(ui: &Terminal, env: &Environment) {
     } else {
         ui.quote("docs/guides/publish-command.md    replace a table's data");
         ui.quote("docs/guides/rebuild.md            change its keys or engine");
-        ui.quote("docs/guides/rollups.md            replace a table that materialized views read");
-        ui.quote("docs/guides/backfill.md           backfill a materialized view");
+        ui.quote(
+            "docs/guides/rollups.md            publish, check and backfill the tables of materialized views",
+        );
         ui.text("For docs/guides/shards.md, stop this and run: make demo KEEP=1 SHARDS=2");
     }
 }

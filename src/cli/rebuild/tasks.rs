@@ -35,8 +35,12 @@ impl Task {
     }
 
     pub(in crate::cli) fn exit_codes(self) -> String {
-        let guide = if self == Self::Rebalance { "shards" } else { self.name() };
-        EXIT_CODES.replace("rebuild.md", &format!("{guide}.md"))
+        let guide = match self {
+            Self::Backfill => "docs/guides/rollups.md",
+            Self::Rebalance => "docs/guides/shards.md",
+            Self::Replicate => "docs/guides/replicate.md",
+        };
+        EXIT_CODES.replace("docs/guides/rebuild.md", guide)
     }
 
     pub(in crate::cli) fn main(self, args: Args) -> ExitCode {
