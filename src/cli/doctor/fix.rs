@@ -1,6 +1,6 @@
-//! `doctor --print-fix`, the SQL that gives each server the users, databases, tables and views that it lacks. It runs nothing.
+//! `doctor --print-fix`, the SQL that gives each server the users, databases, tables, views and other objects that it lacks. It runs nothing.
 
-use super::{users, views};
+use super::{globals, users, views};
 use crate::cli::failure::Failure;
 use crate::cli::inspect::{At, Cluster};
 use crate::clickhouse::catalog::survey::Surveyor;
@@ -16,13 +16,24 @@ use publication_protocol::record::Record;
 use publication_protocol::sql::engine::EngineName;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::table::class::EngineClass;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX, ServerUuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const WIDTH: usize = 110;
-const KINDS: [&str; 5] = ["DATABASE", "TABLE", "VIEW", "MATERIALIZED VIEW", "DICTIONARY"];
+const KINDS: [&str; 9] = [
+    "DATABASE",
+    "TABLE",
+    "VIEW",
+    "MATERIALIZED VIEW",
+    "DICTIONARY",
+    "FUNCTION",
+    "RESOURCE",
+    "WORKLOAD",
+    "ROW POLICY",
+];
 
 /// Statements under the name of the server that must run them.
 #[derive(Default)]
@@ -46,7 +57,12 @@ impl Script {
                 Some(why) => {
                     self.note(&format!("{} is missing on {server}: {why}.", sql::table(&object.name)));
                 }
-                None => self.add(server, &object.create_query),
+                None => {
+                    self.add(server, &object.create_query);
+                    if keeps_rows(object) {
+                        self.note("That table starts empty. If queries or views look rows up in it, load it before the server gets inserts.");
+                    }
+                }
             }
         }
     }
@@ -65,6 +81,10 @@ impl Script {
         });
         self.text += &format!("{};\n", repeatable.as_deref().unwrap_or(statement));
     }
+}
+
+fn keeps_rows(object: &Definition) -> bool {
+    EngineClass::KEEPING_ROWS.contains(&EngineClass::of(&object.engine))
 }
 
 /// The databases of one server with their engines, and their tables.
@@ -108,6 +128,9 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
         );
         unread.iter().filter(|_| !taken.is_empty()).for_each(|server| script.add(server, &guard));
     }
+    let (policies, globals): (Vec<_>, Vec<_>) =
+        globals::lacking(connection).await?.into_iter().partition(|(_, object)| object.is_policy());
+    globals.iter().for_each(|(server, object)| script.add(server, &object.create));
     let is_published = |database: &str| {
         cluster.spec.access.iter().flat_map(|rule| &rule.databases).any(|pattern| pattern.matches(database))
     };
@@ -126,17 +149,27 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
         is_published(&table.0) && is_atomic(&table.0) && servers.iter().any(|it| !it.tables.contains(table))
     });
     let missing = missing.cloned().map(|(database, table)| TableName { database, table });
-    let objects = views::lacking(connection, cluster).await?;
-    let objects =
-        objects.iter().flat_map(|(server, objects)| objects.iter().map(move |object| (*server, object)));
-    // A column's default needs its dictionary, whereas a dictionary reads its source only when it is used.
-    let (dictionaries, others): (Vec<_>, Vec<_>) =
-        objects.partition(|(_, object)| object.engine.is_dictionary());
-    script.add_objects(&dictionaries);
+    let lacking = views::lacking(connection, cluster).await?;
+    let objects = lacking.iter().flat_map(|its| its.objects.iter().map(|object| (its.server, object)));
+    // A column's default needs its dictionary or its Join table, whereas a dictionary reads its source only when it is used.
+    let (lookups, others): (Vec<_>, Vec<_>) =
+        objects.partition(|(_, object)| object.engine.is_dictionary() || keeps_rows(object));
+    script.add_objects(&lookups);
     add_tables(&mut script, connection, missing.collect(), &unread).await?;
     script.add_objects(&others);
+    if !policies.is_empty() {
+        script.note("If these row policies name your own users or roles, create those first.");
+    }
+    policies.iter().for_each(|(server, policy)| script.add(server, &policy.create));
+    for its in lacking.iter().filter(|its| !its.left_out.is_empty()) {
+        script.note(&format!(
+            "These read a queue or use a table that only some servers have, so create them yourself if {} needs them: {}.",
+            its.server,
+            views::listed(&Vec::from_iter(&its.left_out))
+        ));
+    }
     if script.text.is_empty() {
-        script.note("Every server has the operator's users, and all tables, views and dictionaries of the databases in spec.access.");
+        script.note("Every server has the operator's users, all functions, workloads and row policies, and all tables, views and dictionaries of the databases in spec.access.");
     }
     let is_lacking = |name: &&String| servers.iter().any(|it| !it.databases.contains_key(*name));
     let has_tables =

@@ -7,6 +7,7 @@ mod definitions;
 mod evidence;
 mod fix;
 mod gather;
+mod globals;
 pub mod judge;
 mod logs;
 mod marks;

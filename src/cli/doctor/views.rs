@@ -1,4 +1,4 @@
-//! X-3: the views, Distributed tables and dictionaries that some servers have and others lack.
+//! X-3: the views, dictionaries and tables outside the MergeTree family that some servers have and others lack.
 
 use super::fix::is_placed;
 use super::judge::plain;
@@ -24,7 +24,7 @@ const CREATE_AND_BACKFILL: &str = "Run what `doctor --print-fix` prints. If that
 /// A server that cannot be read has its own check.
 pub(super) async fn checks(connection: &Connection, cluster: &PublicationCluster) -> Vec<Note> {
     let mut notes = Vec::new();
-    for (server, objects) in lacking(connection, cluster).await.unwrap_or_default() {
+    for Lacking { server, objects, .. } in lacking(connection, cluster).await.unwrap_or_default() {
         let (fired, others): (Vec<_>, Vec<_>) = objects.iter().partition(|object| {
             object.engine.is_materialized_view() && Refreshable::of(&object.create_query).is_none()
         });
@@ -41,7 +41,7 @@ pub(super) async fn checks(connection: &Connection, cluster: &PublicationCluster
     notes
 }
 
-fn listed(objects: &[&Definition]) -> String {
+pub(super) fn listed(objects: &[&Definition]) -> String {
     let names = Vec::from_iter(objects.iter().take(NAMED_MAX).map(|object| shown(&object.name))).join(", ");
     match objects.len().saturating_sub(NAMED_MAX) {
         0 => names,
@@ -49,12 +49,19 @@ fn listed(objects: &[&Definition]) -> String {
     }
 }
 
-/// What each server lacks in the published `Atomic` databases, in an order in which it can be created after the MergeTree tables.
-/// An object is left out if it uses a table that the server is not meant to have, such as a Kafka table or a placed one.
+/// What one server lacks in the published `Atomic` databases.
+pub(super) struct Lacking<'a> {
+    pub(super) server: &'a str,
+    /// They can be created in this order, after the MergeTree tables.
+    pub(super) objects: Vec<Definition>,
+    /// The tables that read a queue, and the objects that use such a table or a placed one. The server may not be meant to have them.
+    pub(super) left_out: Vec<Definition>,
+}
+
 pub(super) async fn lacking<'a>(
     connection: &'a Connection,
     cluster: &PublicationCluster,
-) -> Result<Vec<(&'a str, Vec<Definition>)>, Finding> {
+) -> Result<Vec<Lacking<'a>>, Finding> {
     let (mut servers, mut all) = (Vec::new(), BTreeMap::new());
     for endpoint in connection.endpoints() {
         let objects = match (Surveyor { connection, endpoint }).objects().await {
@@ -68,7 +75,7 @@ pub(super) async fn lacking<'a>(
     }
     let is_wanted = |object: &&Definition| {
         let mut published = cluster.spec.access.iter().flat_map(|rule| &rule.databases);
-        !object.create_query.is_empty()
+        !object.engine.is_merge_tree()
             && !is_derived(&object.name.table)
             && !object.name.table.starts_with('.')
             && published.any(|pattern| pattern.matches(&object.name.database))
@@ -82,13 +89,14 @@ pub(super) async fn lacking<'a>(
     for (server, mut own) in servers {
         own.extend(all.values().filter(is_everywhere).map(|table| table.name.clone()));
         let mut objects = Vec::new();
-        while let Some((next, _)) =
-            wanted.iter().find(|(object, used)| !own.contains(&object.name) && used.is_subset(&own))
-        {
+        while let Some((next, _)) = wanted.iter().find(|(object, used)| {
+            !own.contains(&object.name) && !object.create_query.is_empty() && used.is_subset(&own)
+        }) {
             own.insert(next.name.clone());
             objects.push((*next).clone());
         }
-        found.push((server, objects));
+        let left_out = wanted.iter().map(|(object, _)| *object).filter(|object| !own.contains(&object.name));
+        found.push(Lacking { server, objects, left_out: left_out.cloned().collect() });
     }
     Ok(found)
 }

@@ -89,11 +89,20 @@ impl Surveyor<'_> {
         ))
     }
 
-    /// all that the `Atomic` databases have. Only what keeps no rows of its own comes with its CREATE.
+    /// all that the `Atomic` databases have. MergeTree tables and queues come without their CREATE.
     pub(crate) async fn objects(self) -> Result<Vec<Definition>, ReadFailure> {
         let rows: Vec<DefinitionRow> =
             self.connection.read_any(self.endpoint, &survey::objects().here()).await?;
         Ok(rows.into_iter().map(super::preflight::definition).collect())
+    }
+
+    /// the CREATE of each object that is in no database.
+    pub(crate) async fn globals(self) -> Result<Vec<String>, ReadFailure> {
+        let mut all = Vec::new();
+        for read in survey::globals() {
+            all.extend(self.connection.read_any::<String>(self.endpoint, &read).await?);
+        }
+        Ok(all)
     }
 
     /// the statements that give a user its grants.

@@ -1,10 +1,8 @@
 //! What `init` and `doctor` read about how a server was set up.
 
-use super::{Inner, OWN_DATABASES, SERVER, has_engine};
+use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine};
 use publication_protocol::sql::quoting::literal;
-use publication_protocol::sql::table::class::EngineClass::{
-    Dictionary, Distributed, MaterializedView, Null, View,
-};
+use publication_protocol::sql::table::class::EngineClass::{Kafka, OtherQueue};
 
 /// The rows of every cluster.
 pub(crate) fn clusters() -> Inner {
@@ -41,17 +39,26 @@ pub(crate) fn tables() -> Inner {
     ))
 }
 
-/// Every table, view and dictionary, with the CREATE of those that keep no rows of their own. Only that of a view with a replicated
+/// Every table, view and dictionary, with the CREATE of all but MergeTree tables and queues. Only that of a view with a replicated
 /// inner table has the UUIDs, on which its Keeper path may depend.
 pub(crate) fn objects() -> Inner {
     Inner::new(format!(
         "SELECT {SERVER}, database, name, engine, shown AS create_table_query FROM (SELECT database, name, engine, \
-         multiIf(NOT {}, '', create_table_query LIKE '% ENGINE = Replicated%', create_table_query, \
+         multiIf(endsWith(engine, 'MergeTree') OR {}, '', create_table_query LIKE '% ENGINE = Replicated%', create_table_query, \
          replaceRegexpAll(create_table_query, concat(' UUID .', toString(uuid), '.( TO INNER UUID [^ ]+)?'), '')) AS shown \
          FROM system.tables WHERE database IN (SELECT name FROM system.databases WHERE engine = 'Atomic' AND name != 'system') \
          SETTINGS show_table_uuid_in_table_create_query_if_not_nil = 1)",
-        has_engine(&[View, MaterializedView, Dictionary, Distributed, Null])
+        has_engine(&[Kafka, OtherQueue])
     ))
+}
+
+/// The CREATE of each SQL function, resource and workload, and that of each row policy. 24.8 has no workloads.
+pub(crate) fn globals() -> [Sql; 2] {
+    [
+        "SELECT create_query FROM merge('system', '^(functions|resources|workloads)$') WHERE create_query != '' ORDER BY _table, name",
+        "SHOW CREATE ROW POLICIES",
+    ]
+    .map(|text| Sql(text.to_owned()))
 }
 
 /// The kind of storage that CREATE USER writes to: the first one that is not a configuration file or LDAP.

@@ -53,6 +53,7 @@ pub const CASES: &[Case] = &[
     })
     .long(),
     case("rebalance_needs_the_views_on_a_new_shard", TWO_BY_ONE, |s| Box::pin(views::new_shard(s))),
+    case("rebalance_needs_the_row_policies_on_a_new_shard", TWO_BY_ONE, |s| Box::pin(views::row_policies(s))),
     case("rebalance_before_a_backfill", TWO_BY_ONE, |s| Box::pin(neighbours::backfill_of_moved_keys(s))),
     case("rebalance_of_one_key_on_several_shards", THREE_SHARDS, |s| {
         Box::pin(contests::one_key_on_several_shards(s))

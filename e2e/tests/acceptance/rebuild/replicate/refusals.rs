@@ -112,6 +112,9 @@ pub async fn of_dependents(s: &mut Stage) -> Result<()> {
     is_untouched(s).await?;
 
     s.on_member(0, reader).await?;
+    s.on_member(1, "CREATE ROW POLICY odd ON {db}.* USING 1 TO ALL").await?;
+    s.replicate_says("events", 1, &["the row policy odd is missing or differs"]).await?;
+    s.on_member(1, "DROP ROW POLICY odd ON {db}.*").await?;
     s.create("TABLE", "other", "(id UInt64) ENGINE = Distributed('{cluster}', {db}, events, rand())").await?;
     s.create("VIEW", "sunk", "AS SELECT id FROM clusterAllReplicas(main, {db}.sink)").await?;
     s.create("VIEW", "whole", "AS SELECT id FROM cluster(main, {db}.events)").await?;
