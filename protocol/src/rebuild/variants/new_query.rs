@@ -4,9 +4,7 @@ use crate::admission::preflight::Grant;
 use crate::admission::preflight::grants::{holds, holds_column};
 use crate::observation::rebuild::Table;
 use crate::rebuild::candidate::mapping::Mapping;
-use crate::rebuild::method::feed::{Feed, Split};
 use crate::rebuild::table::query;
-use crate::rebuild::table::side::Side;
 use crate::record::rebuild::{QueryChange, Route, WantedQuery};
 use crate::sql::lexer::{lex, spanned};
 use crate::sql::parse::{TableName, Token};
@@ -16,7 +14,6 @@ use crate::sql::table::view::{self, Security};
 use crate::sql::walk::{called, name};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
@@ -173,32 +170,6 @@ impl QueryChange {
             "the new query does not give {name}, so that column would lose its values; select it, or drop the column (--drop-column)"
         );
         Err(invalid(&self.view, why))
-    }
-
-    /// Refuses a result of which merges would keep any one row's value, unless that was so in the `target` already.
-    pub(crate) fn check_dimensions(
-        &self,
-        mapping: &Mapping,
-        feed: &Feed,
-        target: &Side,
-        earlier: &[Column],
-    ) -> Result<(), Finding> {
-        let was_so = |name: &str| {
-            earlier.iter().any(|it| it.name == name)
-                && target.arbitrary_columns().is_some_and(|names| names.contains(&name))
-        };
-        // With `any(…)`, the author has asked for one row's value.
-        let is_meant = |name: &str| matches!(feed.splits.get(name), Some(Split::Total(_)));
-        let mut names = mapping.new.arbitrary_columns().unwrap_or_default();
-        names.retain(|name| mapping.old.column(name).is_some() && !was_so(name) && !is_meant(name));
-        if names.is_empty() {
-            return Ok(());
-        }
-        let why = format!(
-            "the new query gives {}, which the sorting key lacks, so merges would mix the rows of different values; add it to the key (--order-by), or add Deduplication to spec.accept",
-            names.join(", ")
-        );
-        Err(invalid(&self.view, why).unless_accepted(Risk::Deduplication))
     }
 
     /// Refuses a further table if the view does not run with its writers' rights. Its readers could otherwise see whatever its definer may.

@@ -17,7 +17,7 @@ mod values;
 
 pub(crate) use finalized::tie;
 pub(crate) use history::depends_on_the_split;
-pub(crate) use values::has_lookup;
+pub(crate) use values::{check_dimensions, has_lookup};
 
 use crate::observation::rebuild::Table;
 use crate::rebuild::candidate::mapping::{Inserted, Mapping, Source};

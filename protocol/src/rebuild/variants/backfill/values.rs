@@ -2,7 +2,7 @@
 
 use super::source::Reading;
 use crate::rebuild::candidate::mapping::Mapping;
-use crate::rebuild::method::feed::Feed;
+use crate::rebuild::method::feed::{Feed, Split};
 use crate::rebuild::table::aggregates::plain;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::side::Side;
@@ -10,6 +10,8 @@ use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
 use crate::sql::quoting::identifier;
 use crate::sql::table::column::Column;
 use crate::sql::walk::{called, functions};
+use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 
 pub(super) const STAMPS: &str = "now() or the like gives the time of the backfill to";
 /// Functions whose names begin like this read a dictionary or a Join table.
@@ -46,6 +48,31 @@ pub(super) fn changes(mapping: &Mapping, feed: &Feed, columns: &[&Column]) -> Ve
         }),
     ];
     all.into_iter().flatten().collect()
+}
+
+/// Refuses a result of which merges would keep any one row's value, unless the view has given it `earlier` and that was so in the `target`.
+pub(crate) fn check_dimensions(
+    mapping: &Mapping,
+    feed: &Feed,
+    target: &Side,
+    earlier: &[Column],
+) -> Result<(), Finding> {
+    let was_so = |name: &str| {
+        earlier.iter().any(|column| column.name == name)
+            && target.arbitrary_columns().is_some_and(|names| names.contains(&name))
+    };
+    // With `any(…)`, the author has asked for one row's value.
+    let is_meant = |name: &str| matches!(feed.splits.get(name), Some(Split::Total(_)));
+    let mut names = mapping.new.arbitrary_columns().unwrap_or_default();
+    names.retain(|name| mapping.old.column(name).is_some() && !was_so(name) && !is_meant(name));
+    if names.is_empty() {
+        return Ok(());
+    }
+    let why = format!(
+        "it gives {}, which the sorting key lacks, so merges would mix the rows of different values; add it to the key (--order-by), or add Deduplication to spec.accept",
+        names.join(", ")
+    );
+    Err(feed.refused(why).unless_accepted(Risk::Deduplication))
 }
 
 /// Whether the text of the view's query shows that it reads another table or a dictionary.

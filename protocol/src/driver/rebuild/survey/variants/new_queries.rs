@@ -10,11 +10,12 @@ use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::method::Method;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::query;
-use crate::rebuild::variants::backfill::{check_text, refused};
+use crate::rebuild::variants::backfill::{check_dimensions, check_text, refused};
 use crate::rebuild::variants::new_query::{Need, completed, invalid, is_same, lacking, looked_up, route_of};
 use crate::record::rebuild::{QueryChange, Route};
 use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
+use crate::sql::table::column::Column;
 use crate::sql::table::view::{Security, tables_read};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -76,7 +77,7 @@ pub(in crate::driver::rebuild::survey) async fn changes(
     Ok(changes)
 }
 
-/// Refuses results that do not fit the table, and a query that somebody who has to run it may not run.
+/// Refuses results that do not fit the table, also those of a view that stays as it is, and a query that somebody who has to run it may not run.
 pub(super) async fn check(
     scene: &Scene<'_, impl Tables + Rows>,
     writers: &Writers<'_>,
@@ -85,7 +86,15 @@ pub(super) async fn check(
 ) -> Result<(), Finding> {
     let routes = scene.flow.origin.routes();
     for (own, feed) in method.feeds() {
-        let Some(change) = scene.change_of(&feed.view) else { continue };
+        let keeps_dimensions =
+            |earlier: &[Column]| match scene.request.accepted.contains(&Risk::Deduplication) {
+                true => Ok(()),
+                false => check_dimensions(&own.mapping, feed, &method.mapping.old, earlier),
+            };
+        let Some(change) = scene.change_of(&feed.view) else {
+            keeps_dimensions(&own.mapping.old.columns)?;
+            continue;
+        };
         change.check_results(&own.mapping)?;
         if !scene.request.undoes_queries {
             let server = scene.pairs()?[0].server;
@@ -97,9 +106,7 @@ pub(super) async fn check(
                 }
             };
             change.check_kept(&own.mapping, &earlier)?;
-            if !scene.request.accepted.contains(&Risk::Deduplication) {
-                change.check_dimensions(&own.mapping, feed, &method.mapping.old, &earlier)?;
-            }
+            keeps_dimensions(&earlier)?;
         }
         // A description has the sources first, and the tables that the views look up last.
         let structures = routes.iter().map(|route| &route.source).zip(&described.others);
