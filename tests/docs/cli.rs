@@ -47,7 +47,7 @@ fn the_page_is_generated_from_the_help() {
             match first_use.get(&block) {
                 _ if COMMON.contains(&head.trim()) => {}
                 Some(first) if head.starts_with(' ') => {
-                    write!(text, "{head}\n          As for `{first}`\n\n").unwrap()
+                    write!(text, "{head}\n          As for `{first}`\n\n").unwrap();
                 }
                 _ => text += &block,
             }

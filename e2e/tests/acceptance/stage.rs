@@ -142,7 +142,10 @@ impl Stage {
         for member in &cluster.members {
             for database in member.rows(&databases).await?.concat() {
                 member
-                    .sql_with(&format!("DROP DATABASE `{database}`"), &[("check_table_dependencies", "0")])
+                    .sql_with(
+                        &format!("DROP DATABASE `{database}`"),
+                        &[("check_table_dependencies", "0"), ("max_table_size_to_drop", "0")],
+                    )
                     .await?;
             }
         }
