@@ -62,7 +62,7 @@ spec:
                     `RepeatedRows`: with `replicate`, a row that several copies have counts once for each, or comes back although one has deleted it; or a table that becomes a `MergeTree` shows rows that `FINAL` hid.
                     `ManyPartitions`: the new table has more partitions than an undo or another rebuild can copy.
                     `RecomputedValues`: a backfill changes stored values to what the views give today, which also undoes corrections by hand.
-                    `StaleViews`: the materialized views that read the target do not see a backfill's rows.
+                    `StaleViews`: the materialized views that read the target do not see the rows that a backfill, `where` or `columns` changes.
                   enum:
                   - LostInserts
                   - RepeatedInserts

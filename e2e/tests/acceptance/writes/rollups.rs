@@ -88,7 +88,8 @@ async fn after_a_rebuild(s: &mut Stage) -> Result<()> {
     fill(s, "orders", "2026-01-08", 1).await?;
     says(&json!(command(s, "rollback", &back, 1).await?), "--accept StaleViews")?;
 
-    s.rebuild_command(&["orders", "--where", "id < 10", "--accept", "LostHistory"], 0, &[]).await?;
+    s.rebuild_command(&["orders", "--where", "id < 10", "--accept", "LostHistory,StaleViews"], 0, &[])
+        .await?;
     s.rebuild_command(&["backfill", "daily", "--accept", "LostHistory"], 0, &[]).await?;
     says(&json!(command(s, "rollback", &back, 1).await?), "--accept StaleViews")?;
     s.everywhere_gives(SUMS, "90\t90").await

@@ -148,4 +148,4 @@ pub fn job(asked: &[(&Intent, &Names)], links: BTreeSet<Link>, random: &Random) 
     })
 }
 
-const LATE_ROWS: &str = "The source has those rows, so the backfill brings them back. Afterwards, drop the retained table that `history --live` lists for the rollup.";
+const LATE_ROWS: &str = "The source has those rows, so the backfill brings them back. Afterwards, backfill the tables of the views that read the rollup, and drop the retained table that `history --live` lists for the rollup.";

@@ -26,6 +26,15 @@ pub(crate) fn reads<'a>(expression: &str, columns: &'a [Column]) -> Vec<&'a Colu
     columns.iter().filter(|column| has(&column.name) || column.name.split('.').all(has)).collect()
 }
 
+/// The columns that the query of a view may read.
+pub(crate) fn selects<'a>(query: &str, columns: &'a [Column]) -> Vec<&'a Column> {
+    if query.replace("count(*)", "").contains("SELECT *") {
+        Vec::from_iter(columns)
+    } else {
+        reads(query, columns)
+    }
+}
+
 /// The name, if the expression is nothing but a column.
 pub(crate) fn bare(expression: &str) -> Option<String> {
     match tokenize(expression)?.as_slice() {

@@ -130,7 +130,7 @@ pub(super) fn accepted(job: &Job, rollup: &TableName) -> BTreeSet<Risk> {
 /// What a backfill of the rollup would be asked for. The comparison takes the place of its risks for history and values (Z-4).
 pub(super) fn request(job: &Job, names: Names) -> Request {
     let mut accepted = accepted(job, &names.target_name());
-    accepted.extend([Risk::LostHistory, Risk::RecomputedValues, Risk::StaleViews]);
+    accepted.extend([Risk::LostHistory, Risk::RecomputedValues]);
     Request {
         root: job.root,
         names,

@@ -11,6 +11,7 @@ mod outlook;
 mod rollup;
 mod scene;
 mod servers;
+mod stale_views;
 mod trial;
 mod variants;
 mod writers;
@@ -238,6 +239,7 @@ pub(super) async fn survey(
     let found =
         Found { writers: &writers, lookups: &lookups, described: &mut described, storage: &mut storage };
     let flow = variants::extend(&scene, found, &mut method, &mut refusals).await?;
+    refusals.extend(stale_views::check(&scene, &mut method, has_begun).await.err());
     let (threads, of_threads) = threads::choose(request.max_threads, &described.allowances, size.bytes);
     view.threads = (threads > 0).then_some(threads);
     method.adapt_to(&described.profiles, &described.newer_settings, threads);

@@ -72,13 +72,7 @@ pub(in crate::driver::rebuild) async fn survey_old_views(
     port: &(impl Tables + Rows),
     request: &Request,
 ) -> Result<SurveyedRollup, Finding> {
-    let risks = [
-        Risk::LostHistory,
-        Risk::RecomputedValues,
-        Risk::StaleViews,
-        Risk::OtherBatches,
-        Risk::Deduplication,
-    ];
+    let risks = [Risk::LostHistory, Risk::RecomputedValues, Risk::OtherBatches, Risk::Deduplication];
     let request = Request {
         names: Names { candidate: request.names.target.clone(), ..request.names.clone() },
         queries: Vec::new(),

@@ -7,7 +7,7 @@ use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{ChecksumOf, Description, Queries, Rows, Tables, TextOf};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
-use crate::driver::rebuild::survey::scene::{Scene, listed};
+use crate::driver::rebuild::survey::scene::Scene;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunks::chunk::{Chunk, Ranges};
@@ -137,16 +137,6 @@ pub(in crate::driver::rebuild::survey) async fn add_views(
         refusals.push(
             Rule::Y12.blocks(ErrorCode::TargetInvalid, message).unless_accepted(Risk::RecomputedValues),
         );
-    }
-    let unfired = "views that read the table are not fired, so these may need a backfill next";
-    if let Some(warning) = listed(unfired, &scene.inlets.fed_by_end()) {
-        if !request.accepted.contains(&Risk::StaleViews) {
-            let message = format!("backfill: {warning}; add StaleViews to spec.accept");
-            refusals.push(
-                Rule::Y12.blocks(ErrorCode::DependentsPresent, message).unless_accepted(Risk::StaleViews),
-            );
-        }
-        method.warnings.push(warning);
     }
     method.each().filter_map(|it| it.destination.sharding()).map(|it| scene.digest_of(it)).collect()
 }

@@ -8,7 +8,7 @@ use crate::driver::rebuild::survey::scene::Scene;
 use crate::driver::rebuild::survey::writers::Writers;
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::method::Method;
-use crate::rebuild::table::expression::reads;
+use crate::rebuild::table::expression::selects;
 use crate::rebuild::table::query;
 use crate::rebuild::variants::backfill::{check_dimensions, check_text, refused};
 use crate::rebuild::variants::new_query::{Need, completed, invalid, is_same, lacking, looked_up, route_of};
@@ -115,13 +115,7 @@ pub(super) async fn check(
             |text: &str| {
                 let (named, mut all) = (query::tables(text), looked_up(text));
                 for (table, structure) in structures.clone().filter(|(table, _)| named.contains(table)) {
-                    let reads_all = text.replace("count(*)", "").contains("SELECT *");
-                    let columns = if reads_all {
-                        Vec::from_iter(&structure.columns)
-                    } else {
-                        reads(text, &structure.columns)
-                    };
-                    all.extend(columns.iter().map(|column| Need {
+                    all.extend(selects(text, &structure.columns).iter().map(|column| Need {
                         column: Some(column.name.clone()),
                         ..Need::on("SELECT", table)
                     }));
