@@ -40,8 +40,8 @@ const VIEWS: [(&str, &str); 3] = [("a", "b"), ("side", "b"), ("b", "c")];
 /// What the world does not have.
 #[derive(Default)]
 struct State {
-    /// How many of [`VIEWS`] exist.
-    views: usize,
+    /// The source and the rollup of each view.
+    views: Vec<(&'static str, &'static str)>,
     mutations: u64,
     inserts: u64,
     /// The last Keeper transaction.
@@ -67,7 +67,7 @@ struct View(Scene, Reader, Mutex<u64>);
 
 fn create_view(source: &str, rollup: &str) -> String {
     format!(
-        "CREATE MATERIALIZED VIEW db.from_{source} TO db.{rollup} (`id` UInt64) AS SELECT id FROM db.{source}"
+        "CREATE MATERIALIZED VIEW db.{source}_to_{rollup} TO db.{rollup} (`id` UInt64) AS SELECT id FROM db.{source}"
     )
 }
 
@@ -83,7 +83,8 @@ impl FakeCatalog for View {
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         let mut answer = self.1.preflight(ask).await;
         for (source, rollup) in self.0.views().iter().filter(|(source, _)| *source == ask.target) {
-            let (name, create_query) = (table("db", &format!("from_{source}")), create_view(source, rollup));
+            let (name, create_query) =
+                (table("db", &format!("{source}_to_{rollup}")), create_view(source, rollup));
             let view = Definition { name, engine: "MaterializedView".into(), create_query };
             answer.replicas.iter_mut().for_each(|replica| replica.definitions.push(view.clone()));
         }
@@ -94,7 +95,7 @@ impl FakeCatalog for View {
         let mut answer = self.1.activity().await;
         for replica in &mut answer.replicas {
             for (source, rollup) in self.0.views() {
-                let name = table("db", &format!("from_{source}"));
+                let name = table("db", &format!("{source}_to_{rollup}"));
                 replica.triggers.push((table("db", source), name.clone()));
                 replica.forwarders.push(Forwarder { name, clause: create_view(source, rollup) });
             }
@@ -143,12 +144,12 @@ impl Scene {
         ["b__pub_1", "c__pub_1"].iter().for_each(|name| put(&world, name, None));
         Self {
             world,
-            state: Arc::new(Mutex::new(State { views: VIEWS.len(), clock: 1, ..State::default() })),
+            state: Arc::new(Mutex::new(State { views: VIEWS.into(), clock: 1, ..State::default() })),
         }
     }
 
-    fn views(&self) -> &'static [(&'static str, &'static str)] {
-        &VIEWS[..self.state.lock().unwrap().views]
+    fn views(&self) -> Vec<(&'static str, &'static str)> {
+        self.state.lock().unwrap().views.clone()
     }
 
     /// It fails if the object has changed since it was read at this version.
@@ -233,7 +234,8 @@ impl Scene {
         for names in &job.rollups {
             state.clock += 1;
             let (generation, now, counted) =
-                (100 + state.clock, state.clock, (state.mutations, state.inserts));
+                (30 + state.counted.len() as u64, state.clock, (state.mutations, state.inserts));
+            assert!(generation < build::REPRINTED, "the world would take it for an earlier table");
             state.created.insert(generation, now);
             state.counted.insert(generation, counted);
             put(&self.world, &names.candidate, Some(generation));
@@ -371,12 +373,14 @@ fn what_changes_after_the_job_is_computed_again() {
 // proves: Z-5
 #[test]
 fn a_view_that_is_created_after_the_job_follows_too() {
-    let (scene, mut process) = (Scene::new(), Process::default());
-    scene.state.lock().unwrap().views -= 1;
-    process.round(&scene);
-    scene.state.lock().unwrap().views += 1;
-    process.run(&scene);
-    scene.assert_published();
+    for source in ["a", "b"] {
+        let (scene, mut process) = (Scene::new(), Process::default());
+        scene.state.lock().unwrap().views.pop();
+        process.round(&scene);
+        scene.state.lock().unwrap().views.push((source, "c"));
+        process.run(&scene);
+        scene.assert_published();
+    }
 }
 
 // proves: Z-5
@@ -400,8 +404,8 @@ fn candidates_that_the_status_no_longer_shows_are_not_published() {
     first.round(&scene);
     second.pass(&scene);
     second.step_of_job(&scene);
-    first.pass(&scene);
-    assert!(!scene.has_committed());
+    (0..10).for_each(|_| _ = first.pass(&scene));
+    assert_eq!((scene.has_committed(), live(&scene.world)), (false, OLD));
     second.run(&scene);
     scene.assert_published();
 }
@@ -416,6 +420,7 @@ fn no_name_that_a_set_has_used_may_be_dropped() {
             assert_eq!(scene.unused(), [""; 0]);
         }
     }
+    assert!(scene.has_committed());
 }
 
 // proves: Z-6
