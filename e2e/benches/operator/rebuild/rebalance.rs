@@ -35,7 +35,7 @@ async fn whole_database(env: &Environment) -> Result<Figure> {
     let mut times = Vec::new();
     for targets in [each, vec![DATABASE.to_owned()]] {
         for table in tables {
-            let local = "(id UInt64, text String) ENGINE = ReplicatedMergeTree('/clickhouse/tables/{uuid}/{shard}', '{replica}') ORDER BY id";
+            let local = "(id UInt64, value String) ENGINE = ReplicatedMergeTree('/clickhouse/tables/{uuid}/{shard}', '{replica}') ORDER BY id";
             env.cluster.create_table(DATABASE, table, local).await?;
             env.cluster.create_distributed(DATABASE, &format!("{table}_all"), table, "id").await?;
             let into = if table == "placed" {
@@ -55,7 +55,15 @@ async fn whole_database(env: &Environment) -> Result<Figure> {
         for target in targets {
             let server = env.cluster.member(0)?;
             let mut command = Command::new(paths::operator()?);
-            command.args(["rebalance", &target, "-n", SPACE, "--accept", "MixedReads", "--yes"]);
+            command.args([
+                "rebalance",
+                &target,
+                "-n",
+                SPACE,
+                "--accept",
+                "MixedReads,RepeatedInserts",
+                "--yes",
+            ]);
             command
                 .env("KUBECONFIG", env.control_plane.kubeconfig())
                 .env("CLICKHOUSE_URL", format!("http://{}", server.http()));
