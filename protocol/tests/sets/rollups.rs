@@ -319,7 +319,11 @@ impl Process {
 
     fn step_of_job(&mut self, scene: &Scene) {
         match self.job.take() {
-            Some((job, None)) => self.job = Some((job, Some(scene.unused()))),
+            Some((job, None)) => {
+                let mut unused = scene.unused();
+                unused.retain(|name| job.earlier.iter().any(|(_, earlier)| earlier == name));
+                self.job = Some((job, Some(unused)));
+            }
             Some((job, Some(unused))) => {
                 scene.drop_all(&unused);
                 self.computation = Computation::Done(Arc::new(scene.compute(&job)));
@@ -407,6 +411,20 @@ fn candidates_that_the_status_no_longer_shows_are_not_published() {
     (0..10).for_each(|_| _ = first.pass(&scene));
     assert_eq!((scene.has_committed(), live(&scene.world)), (false, OLD));
     second.run(&scene);
+    scene.assert_published();
+}
+
+// proves: Z-7
+#[test]
+fn a_job_that_starts_late_leaves_the_candidates_of_a_later_one() {
+    let (scene, mut first, mut second) = (Scene::new(), Process::default(), Process::default());
+    first.pass(&scene);
+    second.round(&scene);
+    first.step_of_job(&scene);
+    while second.step(&scene).is_none() {
+        let (_, unused) = first.job.as_ref().unwrap();
+        scene.drop_all(unused.as_ref().filter(|_| scene.has_committed()).map_or(&[], Vec::as_slice));
+    }
     scene.assert_published();
 }
 

@@ -87,7 +87,7 @@ pub(super) async fn write(
 ) -> kube::Result<()> {
     let (object, old, report) = (input.object.as_ref(), &input.status, &conclusion.report);
     let mut new = status::project(old, &facts(input, intent, conclusion), &kube_now());
-    new.rollups = ctx.rollup_runs.listed(&input.uid, &conclusion.rollups).unwrap_or(new.rollups);
+    new.rollups = ctx.rollup_runs.listed(&input.uid, &conclusion.rollups, new.rollups);
     let mut written = Ok(());
     if new != *old {
         // The receipt comes first, so that an object that shows an outcome has one.

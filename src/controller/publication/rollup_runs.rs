@@ -130,16 +130,23 @@ impl RollupRuns {
         }
     }
 
-    /// What the status lists after this pass. Without a new job or a result, it stays as it is.
-    pub(super) fn listed(&self, uid: &str, following: &Following) -> Option<Vec<RollupStatus>> {
+    /// What the status lists after this pass. It never lists a result again that another operator's job has replaced there (Z-7).
+    pub(super) fn listed(
+        &self,
+        uid: &str,
+        following: &Following,
+        before: Vec<RollupStatus>,
+    ) -> Vec<RollupStatus> {
         if let Some(job) = &following.job {
-            return Some(job.rollups.iter().map(named).collect());
+            return job.rollups.iter().map(named).collect();
         }
-        match &self.runs.lock().get(uid)?.state {
-            State::Done(computed) if following.has_result => {
-                Some(computed.rollups.iter().map(described).collect())
+        let is_listed =
+            |filled: &Filled| before.iter().any(|rollup| rollup.candidate == filled.names.candidate);
+        match self.runs.lock().get(uid).map(|run| &run.state) {
+            Some(State::Done(computed)) if following.has_result && computed.rollups.iter().all(is_listed) => {
+                computed.rollups.iter().map(described).collect()
             }
-            _ => None,
+            _ => before,
         }
     }
 

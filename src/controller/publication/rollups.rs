@@ -81,7 +81,8 @@ pub(super) async fn clean_up(whole: &Input, ctx: &Context) -> bool {
     };
     let discarded = async {
         let servers = Servers::new(Arc::new(connect(&ctx.shared.client, &cluster).await?.for_a_pass()));
-        discard(&servers, (last_root(&cluster)?, &cluster.spec.cluster_name), &whole.uid, &rollups).await
+        discard(&servers, (last_root(&cluster)?, &cluster.spec.cluster_name), &whole.uid, &rollups, None)
+            .await
     };
     let Err(why) = discarded.await else { return true };
     tracing::warn!("the candidates of the rollups are not dropped yet: {}", why.message);

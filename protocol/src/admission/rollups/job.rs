@@ -45,6 +45,8 @@ pub struct Job {
     pub links: BTreeSet<Link>,
     /// Each rollup with its candidate. One comes after the rollups that feed it.
     pub rollups: Vec<Names>,
+    /// The rollups and candidates that the status has listed until now. The job drops no others, which a later job may own (Z-7).
+    pub earlier: Vec<(TableName, String)>,
     /// The id of the set that this rollback undoes, whose rollups may still be retained (Z-6).
     pub restores: Option<Digest>,
 }

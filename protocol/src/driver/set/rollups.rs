@@ -133,7 +133,7 @@ pub fn job(asked: &[(&Intent, &Names)], links: BTreeSet<Link>, random: &Random) 
         return Err(cannot_follow(&names.target_name(), why));
     }
     let undone: Option<Vec<_>> = asked.iter().map(|(intent, _)| intent.terms.retention.restores).collect();
-    let RollupTerms { user, databases, need_approval, outdated, .. } = first.terms.rollups.clone();
+    let RollupTerms { user, databases, need_approval, outdated, shown, .. } = first.terms.rollups.clone();
     Ok(Job {
         root: first.root,
         owner: first.owner.clone(),
@@ -143,6 +143,7 @@ pub fn job(asked: &[(&Intent, &Names)], links: BTreeSet<Link>, random: &Random) 
         tables,
         links,
         rollups,
+        earlier: shown,
         // A retained rollup that has been written to since is outdated, so the next job computes it.
         restores: undone.filter(|_| outdated == 0).map(Membership::id_of),
     })

@@ -37,7 +37,7 @@ pub(super) async fn write(
         tables().enumerate().map(|(at, (table, concluded))| facts(table, intent(at), concluded)).collect();
     let whole = facts(&set.whole, None, &conclusion.set);
     let mut new = status::project(&set.object, &whole, &of_tables, conclusion.approval_digest, &kube_now());
-    new.rollups = ctx.rollup_runs.listed(&set.whole.uid, &conclusion.set.rollups).unwrap_or(new.rollups);
+    new.rollups = ctx.rollup_runs.listed(&set.whole.uid, &conclusion.set.rollups, new.rollups);
     let changed = set.object.status.as_ref() != Some(&new);
     let mut written = Ok(());
     if changed {

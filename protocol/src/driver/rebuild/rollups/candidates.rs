@@ -142,17 +142,18 @@ pub(super) async fn finish(port: &impl Statements, job: &Job, rollups: &mut [Fil
     Ok(())
 }
 
-/// Stops the statements of the jobs of the object with the UID `owner`, and drops their candidates unless a set has used them. The caller must first have written
-/// a status that does not show those candidates, or that ends the object, so that no other process can commit a set with them (C-14).
+/// Stops the statements of the jobs of the object with the UID `owner`, and drops their candidates unless a set has used them. Without
+/// `only`, the status must have ended the object. Otherwise it must no longer list those, so that no other process can commit them (C-14).
 pub async fn discard(
     port: &impl Statements,
     control: (RootId, &str),
     owner: &str,
     rollups: &[TableName],
+    only: Option<&BTreeSet<String>>,
 ) -> Result<(), Finding> {
     let mut each = Vec::new();
     for rollup in rollups {
-        each.push(discard_of(port, control, owner, rollup));
+        each.push(discard_of(port, control, owner, rollup, only));
     }
     try_join_all(each).await.map(drop)
 }
@@ -162,6 +163,7 @@ async fn discard_of(
     control: (RootId, &str),
     owner: &str,
     rollup: &TableName,
+    only: Option<&BTreeSet<String>>,
 ) -> Result<(), Finding> {
     let tag = Job::tag(owner);
     let ask = SnapshotRequest {
@@ -173,6 +175,7 @@ async fn discard_of(
         [CANDIDATE_INFIX, PARTITION_INFIX]
             .iter()
             .any(|infix| table.name.table.starts_with(&format!("{}{infix}{tag}", rollup.table)))
+            && only.is_none_or(|names| names.contains(&table.name.table))
     };
     let tables = snapshot.servers.iter().flat_map(|server| &server.tables);
     let candidates = BTreeSet::from_iter(tables.filter(is_own).map(|table| table.name.clone()));

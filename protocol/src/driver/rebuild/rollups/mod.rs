@@ -1,7 +1,7 @@
 //! Computes the rollups that follow a publication, each into a candidate of its own. A set then publishes them. Section Z.
 //!
-//! Nothing here changes a table that a reader uses, and no job goes on with the work of another: it first drops what earlier ones of
-//! its object have left. So dropping the future is as safe as a crash.
+//! Nothing here changes a table that a reader uses, and no job goes on with the work of another: it first drops what the one
+//! before it has left. So dropping the future is as safe as a crash.
 
 mod candidates;
 mod comparison;
@@ -24,7 +24,6 @@ use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::rebuild::rollup::Change;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
-use crate::types::identity::Names;
 use fill::Filler;
 use plan::{Plan, Task};
 use std::collections::BTreeSet;
@@ -41,13 +40,15 @@ pub async fn compute(
     job: &Job,
     tell: &(impl Fn(String) + Sync),
 ) -> Result<Computed, Finding> {
-    let rollups = Vec::from_iter(job.rollups.iter().map(Names::target_name));
     let cluster = &job.tables.first().ok_or_else(invariant)?.names.cluster;
-    let discard_all = || discard(port, (job.root, cluster), &job.owner.uid, &rollups);
-    discard_all().await?;
+    let own = job.rollups.iter().map(|names| (names.target_name(), names.candidate.clone()));
+    let (rollups, candidates): (BTreeSet<_>, BTreeSet<_>) = job.earlier.iter().cloned().chain(own).unzip();
+    let rollups = Vec::from_iter(rollups);
+    let discard_them = || discard(port, (job.root, cluster), &job.owner.uid, &rollups, Some(&candidates));
+    discard_them().await?;
     let result = Box::pin(attempt(port, job, tell)).await;
     if result.is_err() {
-        _ = discard_all().await;
+        _ = discard_them().await;
     }
     result
 }
