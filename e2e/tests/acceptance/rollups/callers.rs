@@ -34,6 +34,7 @@ pub async fn without_rights(s: &mut Stage) -> Result<()> {
 pub async fn command(s: &mut Stage) -> Result<()> {
     let mut schema = Schema::create(s, &[HOURLY, DAILY]).await?;
     let (planned, _) = schema.candidate(s, &DAYS[..1], false).await?;
+    s.env.cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {}.views__part_1", s.database)).await?;
     let file = s.env.control_plane.kubeconfig().with_file_name("night.json");
     std::fs::write(&file, planned.manifest().to_string()).context("the manifest")?;
     let plan = run(s, &["plan", "-f", &file.to_string_lossy()], 0).await?;
