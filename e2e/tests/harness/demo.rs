@@ -55,6 +55,7 @@ impl Demo {
         for example in crate::manual::Page::guide(guide).examples() {
             match example.language.as_str() {
                 "sql" => answer = self.shell("sql", &example.text).await,
+                "sh" => drop(self.shell(&example.text, "").await),
                 "text" => {
                     assert!(shows(&example.text, &answer), "{guide}: a query gave\n{answer}");
                     is_judged = true;
